@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -55,6 +56,7 @@ def contents(server: CommandServer) -> dict[tuple[int, bytes], object]:
     return found
 
 
+@pytest.mark.medium
 @settings(max_examples=examples(80))
 @given(st.lists(st.tuples(COMMANDS, st.sampled_from([0.0, 0.0, 1.0])), max_size=30))
 def test_replicated_commands_give_the_same_data(steps: list[tuple[list[bytes], float]]) -> None:

@@ -133,6 +133,7 @@ def faults_of_drawn_calls(pair, count, contents):
     return "\n".join(pair.faults)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("count", [3, pytest.param(60, marks=pytest.mark.nightly)])
 @pytest.mark.parametrize("settings", [({}, SAME_LAYOUT), (SAME_LAYOUT, {})], ids=["defaults", "unusual"])
 def test_every_write_gives_the_same_dump_under_opposite_settings(settings, count):

@@ -42,6 +42,7 @@ def test_the_loader_knows_each_c_file():
     assert sorted(selection.native_modules()) == [f"miniredis.native._{name}" for name in native.MODULES]
 
 
+@pytest.mark.medium
 def test_each_hot_function_exists():
     """A function that was renamed or moved would no longer be optimised."""
     compiled = compiled_modules()
@@ -53,6 +54,7 @@ def test_each_hot_function_exists():
     assert gone == [], "run `make profile`"
 
 
+@pytest.mark.medium
 def test_interpreted_classes_derive_only_from_compiled_classes_that_allow_it():
     """Otherwise mypyc raises an error, but only for the first instance, in an installed server."""
     compiled = set(compiled_modules())
@@ -117,6 +119,7 @@ def test_overrides_that_compiled_code_cannot_see_are_found(base, subclass, is_hi
     assert hidden_overrides(*nodes) == ["x"] * is_hidden
 
 
+@pytest.mark.medium
 def test_interpreted_classes_override_nothing_that_their_compiled_bases_cannot_see():
     compiled = set(compiled_modules())
     hidden = []

@@ -6,12 +6,13 @@ from random import Random
 
 import pytest
 
+from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes import intsets, item_packs
 from miniredis.datatypes.flat_forms import CONVERTED, HASH_LISTPACK, SET_LISTPACK
 from miniredis.datatypes.item_packs import EXPIRING, EXPIRING_CONVERTED, elements_of, entry_width, pack_of
 from miniredis.formats.compact import intset
 from miniredis.formats.compact.listpack import encode
-from native_build import build_native
 
 NUMBERS = [
     b"%d" % (sign * (1 << bits) + step) for bits in (0, 7, 12, 15, 23, 31) for sign in (1, -1) for step in (0, -1)
@@ -19,16 +20,8 @@ NUMBERS = [
 NUMBERS += [b"9223372036854775807", b"-9223372036854775808"]
 TEXTS = [b"", b"a", b"\x81a\x02", b"007", b"-0", b"9223372036854775808", b"f:1", b"g:1", b"x" * 63, b"x" * 64]
 TEXTS += [b"y" * 126, b"z" * 4096]
-
-
-@pytest.fixture(scope="module")
-def packs(tmp_path_factory):
-    return build_native("item_packs", tmp_path_factory.mktemp("native"))
-
-
-@pytest.fixture(scope="module")
-def integers(tmp_path_factory):
-    return build_native("intsets", tmp_path_factory.mktemp("native"))
+packs = build_native_fixture("item_packs")
+integers = build_native_fixture("intsets")
 
 
 def twins(native, module):
@@ -46,7 +39,7 @@ def twins(native, module):
 def test_edits_of_a_pack_agree_with_a_dict(packs, form):
     random, call, pack, model = Random(form), twins(packs, item_packs), pack_of(form, []), {}
     width = entry_width(pack)
-    for _ in range(400):
+    for _ in range(examples(400)):
         name, value = random.choices(NUMBERS + TEXTS, k=2)
         if random.random() < 0.3:
             pack = call("items_delete", pack, name)
@@ -119,7 +112,7 @@ def test_damaged_packs_and_wrong_arguments_are_refused(packs, integers):
 def test_edits_of_an_intset_agree_with_a_set(integers, choices):
     random, call, flat, model = Random(choices), twins(integers, intsets), intsets.EMPTY_INTSET, set()
     other = b"\x0b" + intset.encode(sorted(map(int, NUMBERS[::3])))
-    for _ in range(200):
+    for _ in range(examples(200)):
         member = random.choice(NUMBERS[:choices])
         assert call("intset_has", flat, member) == (member in model)
         is_added = random.random() < 0.6

@@ -10,16 +10,14 @@ from random import Random
 
 import pytest
 
+from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.flat_forms import FLAT_LIMIT, PRIVATE, FlatForms
 from miniredis.datatypes.records import BY_EXPIRY, BY_STAMP, END, EXPIRING_BY_STAMP, RecordsInPython
 from miniredis.datatypes.table import position_of
 from miniredis.datatypes.value import Value
-from native_build import build_native
 
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory):
-    return build_native("records", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("records")
 
 
 class Box(Value):
@@ -86,7 +84,7 @@ def test_random_changes_agree_with_python(native, seed, keys):
     both = [with_forms(native.Records), with_forms(RecordsInPython)]
     names = [b"%d" % number * random.choice([1, 1, 1, 5, 1100]) for number in range(keys)] + [b""]
     held = [None] * 3
-    for step in range(8000):
+    for step in range(examples(8000)):
         first, second = change(random, both, random.choice(names), held)
         assert first == second, step
         if step % 500 == 0:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from twisted.internet.defer import Deferred
 
+from config.building import config_of, config_with
 from miniredis.app.assembly import build_engine
 from miniredis.commands.context import Context
 from miniredis.config.config import Config
@@ -20,9 +21,7 @@ from commands.recording import Record
 
 
 def with_debug() -> MemoryServer:
-    config = Config()
-    config.assign("enable-debug-command", b"yes")
-    return MemoryServer(config)
+    return MemoryServer(config_with(enable_debug_command=b"yes"))
 
 
 @pytest.fixture
@@ -194,9 +193,7 @@ def test_client_pause_extends_earlier_pauses_and_spares_replicas(server):
 
 
 def test_rename_command_renames_and_removes_commands() -> None:
-    config = Config()
-    config.load(read_lines(b'rename-command GET fetch\nrename-command FLUSHALL ""\n', "test.conf"))
-    client = MemoryServer(config).connect()
+    client = MemoryServer(config_of(b'rename-command GET fetch\nrename-command FLUSHALL ""\n')).connect()
     assert client.call(b"FETCH", b"k") == b"$-1\r\n"
     assert client.call(b"GET", b"k").startswith(b"-ERR unknown command")
     assert client.call(b"FLUSHALL").startswith(b"-ERR unknown command")

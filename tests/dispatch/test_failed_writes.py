@@ -9,11 +9,11 @@ from random import Random
 
 import pytest
 
+from config.building import config_with
 from dispatch.extreme_writes import SETUP, Calls, Words
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import WRITE, CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
-from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.failed_writes import DEFECT, NO_MEMORY
 from miniredis.dispatch.log_buffer import LogBuffer
@@ -52,10 +52,7 @@ class Pair:
 
     @staticmethod
     def _server() -> MemoryServer:
-        config = Config()
-        for name, text in ("enable-debug-command", b"yes"), ("proto-max-bulk-len", b"1mb"), ("databases", b"2"):
-            config.assign(name, text)
-        return MemoryServer(config)
+        return MemoryServer(config_with(enable_debug_command=b"yes", proto_max_bulk_len=b"1mb", databases=b"2"))
 
     def _count_resync(self) -> None:
         self.resyncs += 1

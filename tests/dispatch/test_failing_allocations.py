@@ -65,7 +65,7 @@ WAYS = {
 THOROUGHNESS = pytest.mark.parametrize(
     ("step", "burst"),
     [
-        pytest.param(3 if is_compiled() else 19, 1, marks=pytest.mark.slow),
+        pytest.param(7 if is_compiled() else 19, 1, marks=pytest.mark.slow),
         *[pytest.param(1, burst, marks=pytest.mark.nightly) for burst in (1, 8)],
     ],
 )

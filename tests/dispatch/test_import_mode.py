@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.config.config import Config
+from config.building import config_with
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 
 @pytest.fixture
 def server() -> MemoryServer:
-    config = Config()
-    config.assign("import-mode", b"yes")
-    return MemoryServer(config)
+    return MemoryServer(config_with(import_mode=b"yes"))
 
 
 def expired_key(server: MemoryServer) -> MemoryClient:

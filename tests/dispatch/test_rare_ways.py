@@ -5,8 +5,8 @@ from __future__ import annotations
 from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 
+from config.building import config_with
 from miniredis.commands.declaration import WRITE, CommandGroup
-from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.environment import EngineLog, TimeSource
@@ -46,9 +46,7 @@ def test_clients_below_maxmemory_clients_are_not_evicted(server, client):
 
 
 def test_debug_htstats_key_describes_the_table_of_a_value():
-    config = Config()
-    config.assign("enable-debug-command", b"yes")
-    client = MemoryServer(config).connect()
+    client = MemoryServer(config_with(enable_debug_command=b"yes")).connect()
     client.call(b"CONFIG", b"SET", b"hash-max-listpack-entries", b"1")
     client.call(b"HSET", b"h", b"a", b"1", b"b", b"2")
     assert b"number of elements: 2" in client.call(b"DEBUG", b"HTSTATS-KEY", b"h")
@@ -121,9 +119,7 @@ class TestFreeing:
 
 
 def test_idle_clients_are_checked_in_parts_and_all_within_a_second():
-    config = Config()
-    config.assign("hz", b"5")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(hz=b"5"))
     clients = [server.connect() for _ in range(2000)]
     limits = server.engine.client_limits
     assert clients[0].call(b"CONFIG", b"SET", b"timeout", b"10") == b"+OK\r\n"

@@ -23,6 +23,7 @@ NO_USE: Final = (
 LEFT_OUT: Final = ("EVAL", "FCALL", "MIGRATE", "LTRIM", "PFCOUNT")
 
 
+@pytest.mark.medium
 def test_every_call_that_succeeds_uses_a_key_and_counts_what_it_changes(server):
     client, witness = server.connect(), Witness(server)
     call(client, "CONFIG SET maxmemory-policy allkeys-lru")

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.config.config import Config
+from config.building import config_with
 from miniredis.testing.memory import MemoryServer
 
 
 def guarded() -> MemoryServer:
-    config = Config()
-    config.assign("requirepass", b"secret")
-    return MemoryServer(config)
+    return MemoryServer(config_with(requirepass=b"secret"))
 
 
 def test_commands_need_a_password_until_auth_succeeds() -> None:

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.config.config import Config
+from config.building import config_with
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 
 @pytest.fixture
 def server() -> MemoryServer:
-    config = Config()
-    config.assign("enable-debug-command", b"yes")
-    return MemoryServer(config)
+    return MemoryServer(config_with(enable_debug_command=b"yes"))
 
 
 @pytest.mark.parametrize("name", ["SEGFAULT", "PANIC", "ASSERT", "OOM"])

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from config.building import config_with
 from miniredis.app.upkeep import Upkeep
-from miniredis.config.config import Config
 from miniredis.datatypes.records import END
 from miniredis.datatypes.table import position_of
 from miniredis.dispatch.clients.connection import ClientConnection
@@ -15,10 +15,7 @@ from miniredis.testing.memory import MemoryClient, MemoryServer
 
 
 def configured(**values: str) -> MemoryServer:
-    config = Config()
-    for name, value in values.items():
-        config.assign(name.replace("_", "-"), value.encode())
-    return MemoryServer(config)
+    return MemoryServer(config_with(**{name: value.encode() for name, value in values.items()}))
 
 
 def fields(client: MemoryClient, section: str = "everything") -> dict[str, str]:

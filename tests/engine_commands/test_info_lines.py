@@ -4,20 +4,15 @@ from __future__ import annotations
 
 from types import ModuleType
 
-import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from compiler.fixtures import build_native_fixture
 from miniredis.engine_commands.info_lines import fixed_in_python, info_line, info_lines_in_python
-from native_build import build_native
 
 texts = st.text("ab_1 ,=:#\r\n\x7f\x85é", max_size=8)
 values = texts | texts.map(str.encode) | st.integers(-(1 << 65), 1 << 65) | st.floats() | st.booleans()
-
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("info_lines", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("info_lines")
 
 
 @given(fields=st.lists(st.tuples(texts, values), max_size=6))

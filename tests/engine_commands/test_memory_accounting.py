@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from miniredis.config.config import Config
+from config.building import config_with
 from miniredis.datatypes.value import Value
 from miniredis.modules.api import call_commands
 from miniredis.resp.bytework import free_spare_requests
@@ -74,10 +74,7 @@ STRUCTURES = {
 
 
 def limited(limit: bytes = b"1gb") -> tuple[MemoryServer, MemoryClient]:
-    config = Config()
-    config.assign("maxmemory", limit)
-    config.assign("enable-debug-command", b"yes")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(maxmemory=limit, enable_debug_command=b"yes"))
     return server, server.connect()
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.config.config import Config
+from config.building import config_with
 from miniredis.datatypes.records import IS_FLAT
 from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
 from miniredis.testing.memory import MemoryServer
@@ -42,9 +42,7 @@ def test_used_memory_is_the_sum_of_dataset_and_overhead(rss, keys, server):
 
 
 def test_used_memory_leaves_out_the_program_itself() -> None:
-    config = Config()
-    config.assign("maxmemory", b"100mb")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(maxmemory=b"100mb"))
     server.engine.memory.at_start = 50 * MB
     server.engine.platform.rss_bytes = lambda: 52 * MB
     server.connect().call(b"SET", b"k", bytes(MB))

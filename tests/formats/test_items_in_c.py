@@ -11,6 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.item_packs import ORDERED_PACK_LIMIT
 from miniredis.datatypes.limits import EncodingLimits
@@ -26,18 +27,13 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_values import build_registry
 from miniredis.formats.rdb_versions import RDB_VERSION
-from native_build import build_native
 
 EDGES = [0, -1, 127, 128, 4095, 4096, -4096, -4097, 32767, 32768, -32769, 8388607, 8388608, -8388609, 2147483647]
 EDGES += [2147483648, -2147483648, -2147483649, (1 << 63) - 1, 1 << 63, -(1 << 63), -(1 << 63) - 1]
 numbers = st.sampled_from(EDGES) | st.integers(-(1 << 64), 1 << 64)
 odd = st.sampled_from([b"", b"-", b"-0", b"00", b"+1", b" 1", b"1 ", b"x" * 63, b"x" * 64, b"y" * 4095, b"y" * 4096])
 texts = st.binary(max_size=150) | numbers.map(lambda number: b"%d" % number) | odd
-
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("rdb_items", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("rdb_items")
 
 
 @settings(max_examples=examples(200))

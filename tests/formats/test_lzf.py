@@ -7,16 +7,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.formats import lzf
 from miniredis.formats.errors import FormatError
-from native_build import build_native
 
 COMPRESSIBLE = st.lists(st.sampled_from([b"abc", b"abcabcabc", b"x" * 40, b"0123456789", b"\0\0\0\0"]), max_size=60)
-
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("lzf", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("lzf")
 
 
 @settings(max_examples=examples(100))

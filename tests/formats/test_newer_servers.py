@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from keyspace.saving import load, saved
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats import rdb_file
 from miniredis.formats.codecs.path_hash_codec import PathHashCodec
@@ -15,13 +16,13 @@ from miniredis.formats.module_aux import ModuleAux
 from miniredis.formats.module_items import MODULE_DOUBLE, MODULE_FLOAT, MODULE_SIGNED, MODULE_STRING, MODULE_UNSIGNED
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_values import build_registry
-from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 REGISTRY = build_registry(EncodingLimits())
 
 
-def load(body: bytes, magic: bytes = b"REDIS0017") -> tuple[MemoryClient, SnapshotLoader]:
+def load_body(body: bytes, magic: bytes = b"REDIS0017") -> tuple[MemoryClient, SnapshotLoader]:
     """A client of a server that has loaded this RDB file, fed a byte at a time."""
     server = MemoryServer()
     data = magic + body + b"\xff"
@@ -46,7 +47,7 @@ def test_hashes_with_shared_field_names_are_loaded():
     template = b"\xf2\x07\x02" + text(b"age", b"name")
     packed = b"\x1e" + text(b"a", encode([b"7", b"42", b"Ann"]))
     array = b"\x20" + text(b"b") + b"\x07" + text(b"43", b"Bob")
-    client, _ = load(template + packed + array)
+    client, _ = load_body(template + packed + array)
     assert client.call(b"HMGET", b"a", b"age", b"name") == b"*2\r\n$2\r\n42\r\n$3\r\nAnn\r\n"
     assert client.call(b"HMGET", b"b", b"age", b"name") == b"*2\r\n$2\r\n43\r\n$3\r\nBob\r\n"
 
@@ -63,7 +64,7 @@ def test_hashes_with_shared_field_names_are_loaded():
 )
 def test_damaged_templates_of_field_names_are_refused(body: bytes):
     with pytest.raises(FormatError):
-        load(body)
+        load_body(body)
 
 
 @pytest.mark.parametrize(
@@ -72,7 +73,7 @@ def test_damaged_templates_of_field_names_are_refused(body: bytes):
 )
 def test_invalid_field_names_stored_with_a_hash_are_refused(names: bytes, reason: str):
     with pytest.raises(FormatError, match=reason):
-        load(b"\x1f" + text(b"a") + names)
+        load_body(b"\x1f" + text(b"a") + names)
 
 
 def payload(body: bytes, version: int) -> bytes:
@@ -115,14 +116,14 @@ def stream(code: int, released: int = 0, producers: bytes = b"\0") -> bytes:
 
 @pytest.mark.parametrize("code", [26, 27])
 def test_streams_of_redis_8_6_and_8_8_are_loaded(code: int):
-    client, _ = load(stream(code))
+    client, _ = load_body(stream(code))
     assert client.call(b"XRANGE", b"s", b"-", b"+") == b"*1\r\n*2\r\n$3\r\n1-1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
     assert b"$1\r\nc\r\n" in client.call(b"XPENDING", b"s", b"g", b"-", b"+", b"1")
-    load(stream(code, producers=b"\x01" + text(b"producer") + b"\0"))
+    load_body(stream(code, producers=b"\x01" + text(b"producer") + b"\0"))
 
 
 def test_released_entries_and_producers_of_a_stream_are_loaded():
-    client, _ = load(stream(27, released=1, producers=b"\x01" + text(b"p") + b"\x01" + text(b"id") + b"\x01\x01"))
+    client, _ = load_body(stream(27, released=1, producers=b"\x01" + text(b"p") + b"\x01" + text(b"id") + b"\x01\x01"))
     assert client.call(b"XPENDING", b"s", b"g", b"-", b"+", b"1") == b"*1\r\n*4\r\n$3\r\n1-1\r\n$0\r\n\r\n:-1\r\n:3\r\n"
     info = client.call(b"XINFO", b"STREAM", b"s")
     assert b"iids-added\r\n:2\r\n$15\r\niids-duplicates\r\n:3\r\n" in info
@@ -140,17 +141,17 @@ def test_released_entries_and_producers_of_a_stream_are_loaded():
 )
 def test_unsupported_data_is_refused_with_its_name(body: bytes, reason: str):
     with pytest.raises(FormatError, match=reason):
-        load(body + text(b"more than was asked for"))
+        load_body(body + text(b"more than was asked for"))
 
 
 def test_marks_of_keys_that_are_never_evicted_are_loaded():
-    client, _ = load(b"\xf1\0" + text(b"k", b"v") + b"\0" + text(b"other", b"v"))
+    client, _ = load_body(b"\xf1\0" + text(b"k", b"v") + b"\0" + text(b"other", b"v"))
     assert client.call(b"BLESS", b"SCAN", b"0", b"NO-EVICT") == b"*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n"
 
 
 def test_compressed_bitmaps_and_rate_limiters_are_loaded():
     blob = (1).to_bytes(8, "little") + bytes(4) + b"\x3a\x30\0\0\x01\0\0\0" + bytes(8) + b"\x09\0"
-    client, _ = load(b"\x21" + text(b"bits") + b"\x03" + text(blob) + b"\x24" + text(b"limit") + b"\x52\x34")
+    client, _ = load_body(b"\x21" + text(b"bits") + b"\x03" + text(blob) + b"\x24" + text(b"limit") + b"\x52\x34")
     assert client.call(b"GET", b"bits") == b"$3\r\n\0\x40\0\r\n"
     assert client.call(b"BITRANGEINTARRAY", b"bits", b"0", b"9") == b"*1\r\n:9\r\n"
     assert client.call(b"GET", b"limit") == b"$4\r\n4660\r\n"
@@ -158,9 +159,9 @@ def test_compressed_bitmaps_and_rate_limiters_are_loaded():
 
 def test_valkey_files_use_the_type_codes_of_valkey():
     with pytest.raises(FormatError, match="unknown value type 24"):
-        load(b"\x18" + text(b"h"), b"VALKEY081")
+        load_body(b"\x18" + text(b"h"), b"VALKEY081")
     with pytest.raises(FormatError, match="unknown item 242"):
-        load(b"\xf2", b"VALKEY081")
+        load_body(b"\xf2", b"VALKEY081")
 
 
 class Settings(ModuleAux):
@@ -197,19 +198,13 @@ def test_module_data_is_loaded_only_when_the_module_is_there(is_before: bool):
     server, other = MemoryServer(), MemoryServer()
     server.engine.keyspace.values.register_aux(Settings([b"index", -5, 2.5], is_before))
     server.connect().call(b"SET", b"k", b"v")
-    writer = SnapshotWriter(server.engine.keyspace)
-    writer.begin([], [])
-    data = b"".join(iter(writer.step, b""))
-    loader = SnapshotLoader(other.engine.keyspace, False)
-    loader.reader.feed(data)
+    data = saved(server)
     with pytest.raises(FormatError, match="a module that is not loaded: settings0"):
-        loader.run()
+        load(other, data)
     taken = Settings([b"old"])
     other.engine.keyspace.values.register_aux(taken)
-    loader = SnapshotLoader(other.engine.keyspace, False)
-    loader.reader.feed(data)
-    loader.reader.finish()
-    assert loader.run() == LOADED and taken.texts == [b"old"]
+    loader = load(other, data)
+    assert taken.texts == [b"old"]
     loader.replace_module_data()
     assert taken.texts == [[b"index", -5, 2.5]]
 
@@ -230,11 +225,7 @@ def test_a_module_without_data_writes_nothing_to_a_file():
 
     server, other = MemoryServer(), MemoryServer()
     server.engine.keyspace.values.register_aux(Silent())
-    writer = SnapshotWriter(server.engine.keyspace)
-    writer.begin([], [])
-    loader = SnapshotLoader(other.engine.keyspace, False)
-    loader.reader.feed(b"".join(iter(writer.step, b"")))
-    assert loader.run() == LOADED
+    assert load(other, saved(server)).keys == 0
     assert Silent().commands() == []
 
 
@@ -261,12 +252,7 @@ def test_module_data_of_every_kind_is_loaded():
     server = MemoryServer()
     kept = Kept([])
     server.engine.keyspace.values.register_aux(kept)
-    writer = SnapshotWriter(server.engine.keyspace)
-    writer.begin([], [])
-    loader = SnapshotLoader(server.engine.keyspace, False)
-    loader.reader.feed(b"".join(iter(writer.step, b"")))
-    assert loader.run() == LOADED
-    loader.replace_module_data()
+    load(server, saved(server)).replace_module_data()
     assert kept.texts == [kept.save()]
     assert registry.module_aux == {}
 
@@ -299,9 +285,7 @@ def test_a_file_uses_a_newer_version_when_the_data_needs_it(wanted: int, magic: 
     client = server.connect()
     client.call(b"HSET", b"h", b"f", b"v")
     client.call(b"HPEXPIRE", b"h", b"100000", b"FIELDS", b"1", b"f")
-    writer = SnapshotWriter(server.engine.keyspace, version=wanted)
-    writer.begin([], [])
-    assert b"".join(iter(writer.step, b"")).startswith(magic)
+    assert saved(server, version=wanted).startswith(magic)
 
 
 def test_a_file_with_an_array_has_version_14():
@@ -311,14 +295,9 @@ def test_a_file_with_an_array_has_version_14():
         client.call(b"SET", b"key%d" % number, b"v")
     assert client.call(b"ARSET", b"a", b"5", b"x") == b":1\r\n"
     for wanted in (0, 12, 80):
-        writer = SnapshotWriter(server.engine.keyspace, version=wanted)
-        writer.begin([], [])
-        data = b"".join(iter(writer.step, b""))
+        data = saved(server, version=wanted)
         assert data.startswith(b"REDIS0014")
-    loader = SnapshotLoader(other.engine.keyspace, False)
-    loader.reader.feed(data)
-    while loader.run() != LOADED:
-        pass
+    load(other, data)
     assert other.connect().call(b"ARGET", b"a", b"5") == b"$1\r\nx\r\n"
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from keyspace.saving import load, saved
 from miniredis.formats.registry import VALKEY_RDB_VERSION
-from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.testing.memory import MemoryServer
 
 
@@ -15,15 +15,9 @@ def test_a_file_written_for_valkey_is_loaded():
     client.call(b"HSET", b"plain", b"f", b"v")
     client.call(b"HSET", b"mixed", b"f", b"1", b"g", b"2")
     client.call(b"HPEXPIRE", b"mixed", b"100000", b"FIELDS", b"1", b"f")
-    writer = SnapshotWriter(server.engine.keyspace, True, True, VALKEY_RDB_VERSION)
-    writer.begin([], [])
-    data = b"".join(iter(writer.step, b""))
+    data = saved(server, version=VALKEY_RDB_VERSION)
     assert data.startswith(b"VALKEY080")
-    loader = SnapshotLoader(copy.engine.keyspace, False)
-    loader.reader.feed(data)
-    loader.reader.finish()
-    assert loader.run() == LOADED
-    assert loader.keys == 4
+    assert load(copy, data).keys == 4
     for key in (b"plain", b"mixed"):
         assert reader.call(b"HGETALL", key) == client.call(b"HGETALL", key)
     asked = (b"HPEXPIRETIME", b"mixed", b"FIELDS", b"2", b"f", b"g")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import struct
 from functools import cache
 
+from config.building import config_with
 from fuzz.loop import Target
-from miniredis.config.config import Config
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.dump import FOOTER_SIZE, payload_version, restore_value
@@ -110,10 +110,7 @@ class Server:
     """A server in memory that reports when a command raised an exception."""
 
     def __init__(self) -> None:
-        config = Config()
-        config.assign("enable-debug-command", b"yes")
-        config.assign("save", b"")
-        self.server = MemoryServer(config)
+        self.server = MemoryServer(config_with(enable_debug_command=b"yes", save=b""))
         self.client: MemoryClient = self.server.connect()
 
     def call(self, *words: bytes) -> bytes:

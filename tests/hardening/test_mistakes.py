@@ -145,6 +145,7 @@ def trees() -> list[tuple[Path, ast.AST]]:
     return [(path, tree_of(path)) for path in sorted(PACKAGE.rglob("*.py"))]
 
 
+@pytest.mark.medium
 def test_no_module_evaluates_received_data_as_code() -> None:
     wrong = []
     for path, tree in trees():
@@ -163,6 +164,7 @@ def test_no_module_evaluates_received_data_as_code() -> None:
     assert wrong == []
 
 
+@pytest.mark.medium
 def test_logged_texts_are_never_used_as_formats() -> None:
     """Logged texts are passed as values, never as the first argument, which is a format."""
     wrong = []
@@ -181,6 +183,7 @@ def test_logged_texts_are_never_used_as_formats() -> None:
     assert wrong == []
 
 
+@pytest.mark.medium
 def test_passwords_are_compared_in_constant_time() -> None:
     wrong = []
     for path, tree in trees():

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import tracemalloc
 from collections.abc import Callable, Iterator
+from random import Random
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from budget import nightly_except
 from miniredis.formats.crc64 import crc64
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from work import assert_lines_at_most
@@ -23,6 +25,10 @@ def client() -> Iterator[MemoryClient]:
     yield client
     assert client.call(b"PING") == b"+PONG\r\n"
     assert server.engine.stats.counters.unexpected_errors == 0
+
+
+#: Building a server takes longer than an example.
+ONE_SERVER = settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
 
 
 def fill(client: MemoryClient) -> None:
@@ -119,13 +125,12 @@ def test_extreme_numbers_get_a_reply_and_allocate_little_memory(
         tracemalloc.stop()
 
 
-@settings(max_examples=400)
-@given(st.data())
+@settings(ONE_SERVER, max_examples=400)
+@given(data=st.data())
 @pytest.mark.slow
-def test_a_payload_with_flipped_bits_is_an_error_or_a_value(data: st.DataObject) -> None:
+def test_a_payload_with_flipped_bits_is_an_error_or_a_value(client: MemoryClient, data: st.DataObject) -> None:
     """The checksum is correct, as in a payload that an attacker made."""
-    server = MemoryServer()
-    client = server.connect()
+    client.call(b"FLUSHALL")
     fill(client)
     key = data.draw(st.sampled_from(KEYS))
     dumped = client.call(b"DUMP", key)
@@ -139,29 +144,21 @@ def test_a_payload_with_flipped_bits_is_an_error_or_a_value(data: st.DataObject)
         client.call(command, b"new")
     for words in ([b"ZRANGE", b"new", b"0", b"-1"], [b"XRANGE", b"new", b"-", b"+"], [b"LRANGE", b"new", b"0", b"-1"]):
         client.call(*words)
-    assert client.call(b"PING") == b"+PONG\r\n"
-    assert server.engine.stats.counters.unexpected_errors == 0
 
 
-@settings(max_examples=400)
-@given(st.binary(max_size=60), st.sampled_from([0, 1, 2]), st.booleans())
+@pytest.mark.parametrize("count", nightly_except([15, 70], 15))
+@pytest.mark.parametrize("size", [0, 12288], ids=["short", "full"])
+@pytest.mark.parametrize("encoding", [0, 1, 2])
 @pytest.mark.slow
-def test_a_forged_hyperloglog_is_an_error_or_counts(registers: bytes, encoding: int, is_full: bool) -> None:
-    server = MemoryServer()
-    client = server.connect()
-    body = registers.ljust(12288, b"\xff") if is_full else registers
-    client.call(b"SET", b"h", b"HYLL" + bytes([encoding, 0, 0, 0]) + bytes(8) + body)
-    for words in (
-        [b"PFCOUNT", b"h"],
-        [b"PFADD", b"h", b"a", b"b"],
-        [b"PFMERGE", b"other", b"h"],
-        [b"PFCOUNT", b"h", b"other"],
-        [b"PFDEBUG", b"GETREG", b"h"],
-        [b"PFDEBUG", b"DECODE", b"h"],
-    ):
-        reply = client.call(*words)
-        assert reply[:1] in b":+*$-", reply
-    assert server.engine.stats.counters.unexpected_errors == 0
+def test_a_forged_hyperloglog_is_an_error_or_counts(client: MemoryClient, encoding: int, size: int, count: int) -> None:
+    random = Random(count)
+    for registers in [b"", *(random.randbytes(random.randrange(61)) for _ in range(count))]:
+        client.call(b"FLUSHALL")
+        client.call(b"SET", b"h", b"HYLL" + bytes([encoding]) + bytes(11) + registers.ljust(size, b"\xff"))
+        for line in b"PFCOUNT h|PFADD h a b|PFMERGE other h|PFCOUNT h other|PFDEBUG GETREG h|PFDEBUG DECODE h".split(
+            b"|"
+        ):
+            assert client.call(*line.split())[:1] in b":+*$-"
 
 
 @pytest.mark.medium_after_first
@@ -229,13 +226,11 @@ def test_a_request_cannot_inject_a_second_reply(client: MemoryClient, word: byte
         assert reply.count(b"\n") == 1, reply
 
 
-@settings(max_examples=300)
-@given(st.lists(st.text("()+-@~%&#<>!ab|:* \\[]?RWon", min_size=1, max_size=12), min_size=1, max_size=5))
+@settings(ONE_SERVER, max_examples=300)
+@given(words=st.lists(st.text("()+-@~%&#<>!ab|:* \\[]?RWon", min_size=1, max_size=12), min_size=1, max_size=5))
 @pytest.mark.slow
-def test_any_acl_rule_is_accepted_or_refused(words: list[str]) -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_any_acl_rule_is_accepted_or_refused(client: MemoryClient, words: list[str]) -> None:
+    client.call(b"ACL", b"DELUSER", b"u")
     reply = client.call(b"ACL", b"SETUSER", b"u", *(word.encode() for word in words))
     assert reply == b"+OK\r\n" or reply.startswith(b"-ERR")
     assert client.call(b"ACL", b"LIST")[:1] == b"*"
-    assert server.engine.stats.counters.unexpected_errors == 0

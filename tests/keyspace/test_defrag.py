@@ -12,17 +12,14 @@ from random import Random
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from keyspace.moving import KINDS, REGION_BITS, Twins, all_classes
 from keyspace.test_view import ANY_KEY, drawn
 from keyspace.views import new_server, run_all
 from miniredis.app.defrag_walks import walk
 from miniredis.datatypes.records import IS_FLAT
-from native_build import build_native
 
-
-@pytest.fixture(scope="module")
-def defrag(tmp_path_factory):
-    return build_native("defrag", tmp_path_factory.mktemp("defrag"))
+defrag = build_native_fixture("defrag")
 
 
 class Pair:

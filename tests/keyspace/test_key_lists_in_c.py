@@ -5,6 +5,7 @@ from random import Random
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.flat_forms import FlatForms
 from miniredis.datatypes.records import COLD_FORM
 from miniredis.formats.rdb_file import write_key
@@ -12,15 +13,10 @@ from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.keyspace.segments.key_list import DEAD, HAS_TIME, IS_DELETION, Entry, KeyList
 from miniredis.keyspace.segments.kinds import PLAIN
 from miniredis.keyspace.segments.text import SegmentText, checksum_of, entry_for
-from native_build import build_native
 
 PREFIX = bytes([COLD_FORM, 1, 0, 0])
 COUNT = 100
-
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory):
-    return build_native("records", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("records")
 
 
 @pytest.fixture

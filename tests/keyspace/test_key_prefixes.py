@@ -7,12 +7,13 @@ from random import Random
 
 import pytest
 
+from budget import nightly_except
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 
 WORDS = [bytes(word) for length in range(5) for word in product(b"\x00a\xff", repeat=length)]
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", nightly_except(range(20), *range(6)))
 def test_keys_are_covered_while_one_of_their_prefixes_is_in_the_set(seed: int) -> None:
     random = Random(seed)
     prefixes, added = KeyPrefixes(), []

@@ -62,6 +62,7 @@ def digests(of: Keyspace) -> list[int]:
     ]
 
 
+@pytest.mark.medium
 def test_a_snapshot_is_loaded_in_steps() -> None:
     source = filled()
     chunks = chunks_of(source)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from miniredis.config.config import Config
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.value import Collection
 from miniredis.dispatch.forkless import forkless_snapshots
@@ -15,17 +14,15 @@ from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.keyspace.snapshot_forms import CommandForm, RdbForm
 from miniredis.modules.values import ModuleValue
 from miniredis.persistence.functions import StoredFunctions
-from miniredis.testing.memory import MemoryClient, MemoryServer
+from miniredis.testing.memory import START_MS, MemoryClient, MemoryServer
+from modules.servers import configured, server_of
 
 Words = list[bytes]
 NEVER_NS = 1 << 60
 
 
-def new_server(now_ms: int | None = None) -> MemoryServer:
-    config = Config()
-    config.assign("enable-debug-command", b"yes")
-    config.assign_lines("loadmodule", [[b"modules.sample"]])
-    return MemoryServer(config) if now_ms is None else MemoryServer(config, start_ms=now_ms)
+def new_server(now_ms: int = START_MS) -> MemoryServer:
+    return server_of(configured(b"modules.sample"), now_ms)
 
 
 def run_all(client: MemoryClient, commands: Iterable[Words | str]) -> None:

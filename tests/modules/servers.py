@@ -5,24 +5,30 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from types import SimpleNamespace
+from unittest.mock import patch
 
+from config.building import config_with
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.config.config import Config
 from miniredis.modules.api import CommandGroup, Context, Module
-from miniredis.testing.memory import MemoryClient, MemoryServer
+from miniredis.testing.memory import START_MS, MemoryClient, MemoryServer
 
 
 def configured(*modules: bytes, **settings: bytes) -> Config:
     """A configuration that loads these modules; `_` in a name stands for `-`."""
-    config = Config()
-    for name, text in {"enable_module_command": b"yes", "enable_debug_command": b"yes", **settings}.items():
-        config.assign(name.replace("_", "-"), text)
+    config = config_with(**{"enable_module_command": b"yes", "enable_debug_command": b"yes", **settings})
     config.assign_lines("loadmodule", [module.split() for module in modules])
     return config
 
 
+def server_of(config: Config, start_ms: int = START_MS) -> MemoryServer:
+    """Its modules are not looked for among the entry points, for which all installed packages would be read."""
+    with patch("importlib.metadata.entry_points", lambda **chosen: []):
+        return MemoryServer(config, start_ms=start_ms)
+
+
 def serving(*modules: bytes, **settings: bytes) -> tuple[MemoryServer, MemoryClient]:
-    server = MemoryServer(configured(*modules, **settings))
+    server = server_of(configured(*modules, **settings))
     return server, server.connect()
 
 

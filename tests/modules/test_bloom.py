@@ -38,6 +38,7 @@ def test_a_bloom_filter_keeps_its_error_rate_after_growing(rate: float, capacity
     assert wrong <= expected + 3 * expected**0.5
 
 
+@pytest.mark.medium
 def test_a_cuckoo_filter_has_few_false_positives():
     found = CuckooFilter(8192, 2, 20, 1)
     for item in items(b"in", 7000):

@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
+from config.building import config_of
 from miniredis.config.config import Config
-from miniredis.config.reader import read_lines
 from miniredis.modules import loading
 from miniredis.modules.builtin import BUILT_IN, BuiltIn
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -103,9 +103,7 @@ def test_loadmodule_lines_for_built_in_modules_are_accepted():
 
 @pytest.mark.parametrize("name", [b"bf-error-rate", b"bf.error-rate"])
 def test_directives_of_built_in_modules_work_in_files_and_config_set(name: bytes):
-    config = Config()
-    config.load(read_lines(name + b" 0.25\nts-retention-policy 5\n"))
-    client: MemoryClient = MemoryServer(config).connect()
+    client: MemoryClient = MemoryServer(config_of(name + b" 0.25\nts-retention-policy 5\n")).connect()
     assert call(client, "CONFIG GET ts-retention-policy") == b"*2\r\n$19\r\nts-retention-policy\r\n$1\r\n5\r\n"
     assert call(client, "CONFIG SET bf-error-rate 0.5 ts-retention-policy 6") == b"+OK\r\n"
     assert b"$13\r\nbf.error-rate\r\n$3\r\n0.5\r\n" in call(client, "CONFIG GET bf*")

@@ -8,13 +8,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.sketches.count_min import CountMinSketch, SizedSketch
 from miniredis.testing.memory import MemoryClient
-from modules.servers import call, serving
-
-
-@pytest.fixture
-def client() -> MemoryClient:
-    _, client = serving()
-    return client
+from modules.servers import call
 
 
 @pytest.mark.parametrize(("size", "most"), [(1, 255), (2, 65535), (4, 2**32 - 1), (8, 2**63 - 1)])

@@ -212,7 +212,7 @@ def saved_items(client: MemoryClient, key: bytes) -> list[tuple[int, Item]]:
     return writer.items
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("start", ["ts.", "bf.", "cf.", "cms.", "topk.", "tdigest."])
 def test_a_restored_value_with_an_extreme_number_is_refused_or_works(start: str) -> None:
     server, client = filled()

@@ -59,6 +59,7 @@ documents = st.recursive(
 )
 
 
+@pytest.mark.medium
 @settings(max_examples=60, deadline=None)
 @given(documents)
 def test_documents_are_unchanged_after_serializing_and_saving(document: Json):

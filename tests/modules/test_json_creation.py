@@ -6,8 +6,7 @@ import json
 
 import pytest
 
-from miniredis.config.config import Config
-from miniredis.config.reader import read_lines
+from config.building import config_of
 from miniredis.modules.json.text import DEEPEST
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call
@@ -17,9 +16,7 @@ OK, NIL = b"+OK\r\n", b"$-1\r\n"
 
 @pytest.fixture
 def client() -> MemoryClient:
-    config = Config()
-    config.load(read_lines(b"json-auto-create-deep-paths yes\n"))
-    return MemoryServer(config).connect()
+    return MemoryServer(config_of(b"json-auto-create-deep-paths yes\n")).connect()
 
 
 def got(client: MemoryClient, key: str = "d") -> object:

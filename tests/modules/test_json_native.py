@@ -9,21 +9,15 @@ from types import ModuleType
 
 import pytest
 
+from budget import examples
+from compiler.fixtures import build_native_fixture
 from fuzz.loop import mutate
 from miniredis.modules.json import packing, text
 from miniredis.modules.json.sizes import tree_bytes_in_python
 from modules import json_samples as samples
-from native_build import build_native
 
-
-@pytest.fixture(scope="module")
-def json_text(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("json_text", tmp_path_factory.mktemp("native"))
-
-
-@pytest.fixture(scope="module")
-def json_paths(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("json_paths", tmp_path_factory.mktemp("native"))
+json_text = build_native_fixture("json_text")
+json_paths = build_native_fixture("json_paths")
 
 
 def test_documents_and_damaged_texts_are_read_and_written_alike(json_text: ModuleType) -> None:
@@ -41,7 +35,7 @@ def test_documents_and_damaged_texts_are_read_and_written_alike(json_text: Modul
         b"\xed\xa0\x80",
         b"\xf4\x90\x80\x80",
     ]
-    for _ in range(1500):
+    for _ in range(examples(1500)):
         data = samples.written(random, samples.document(random))
         assert samples.compare_texts(json_text, data)
         samples.compare_texts(json_text, data, deepest=2)
@@ -50,7 +44,7 @@ def test_documents_and_damaged_texts_are_read_and_written_alike(json_text: Modul
 
 def test_doubles_are_read_exactly_and_written_with_the_fewest_digits(json_text: ModuleType) -> None:
     random = Random(2)
-    numbers = [samples.double(random) for _ in range(8000)] + [2.0**power for power in range(-1074, 1024)]
+    numbers = [samples.double(random) for _ in range(examples(8000))] + [2.0**power for power in range(-1074, 1024)]
     for number in numbers:
         assert json_text.serialize(number) == text.written_double(number).encode()
         tie = (Decimal(number) + Decimal(nextafter(number, inf))) / 2
@@ -81,14 +75,14 @@ def test_texts_at_the_limits_are_read_alike(json_text: ModuleType, data: bytes) 
 def test_paths_find_the_same_nodes_with_the_same_work(json_paths: ModuleType, json_text: ModuleType) -> None:
     random = Random(3)
     found = 0
-    for _ in range(1500):
+    for _ in range(examples(1500)):
         root = samples.document(random)
         path = samples.path(random)
         assert json_paths.plan_of(path) is not None, path
         found += samples.compare_paths(json_paths, json_text, path, root)
         assert samples.compare_paths(json_paths, json_text, samples.definite_path(random), root)
         samples.compare_paths(json_paths, json_text, mutate(random, path, [path], [b" ", b".", b"(", b"@", b"-"]), root)
-    assert found > 1400
+    assert found > examples(1400)
 
 
 def test_nodes_are_found_wherever_strings_and_escapes_cross_blocks(json_text: ModuleType) -> None:
@@ -97,7 +91,7 @@ def test_nodes_are_found_wherever_strings_and_escapes_cross_blocks(json_text: Mo
     def words() -> str:
         return "".join(random.choice('x\\\\"[]{},') * random.choice([1, 2, 3, 5, 9, 17, 64]) for _ in range(4))
 
-    for _ in range(300):
+    for _ in range(examples(300)):
         root = {words(): [words(), {words(): [[], words()]}, 5, words()] for _ in range(3)}
         packed = text.serialize_in_python(root)
         for name in [*root, words()]:

@@ -10,8 +10,7 @@ from random import Random
 
 import pytest
 
-from miniredis.config.config import Config
-from miniredis.config.reader import read_lines
+from config.building import config_of
 from miniredis.modules.json.packing import MAX_PACKED_VALUES, MAX_PROVISIONAL_BYTES
 from miniredis.modules.json.text import DEEPEST, serialize, serialize_in_parts
 from miniredis.modules.json.value import (
@@ -40,9 +39,7 @@ def served():
 
 
 def connected(creates: bytes) -> MemoryClient:
-    config = Config()
-    config.load(read_lines(b"json-auto-create-deep-paths " + creates))
-    return MemoryServer(config).connect()
+    return MemoryServer(config_of(b"json-auto-create-deep-paths " + creates)).connect()
 
 
 def stored(client: MemoryClient) -> JsonValue:

@@ -17,11 +17,6 @@ from persistence.harness import DiskServer
 OK, NIL = b"+OK\r\n", b"$-1\r\n"
 
 
-@pytest.fixture
-def client() -> MemoryClient:
-    return MemoryServer().connect()
-
-
 def got(client: MemoryClient, *words: str, key: bytes = b"d") -> str:
     return client.call(b"JSON.GET", key, *map(str.encode, words)).split(b"\r\n")[1].decode()
 
@@ -31,7 +26,7 @@ def canonical(node: object) -> str:
     return json.dumps(node, sort_keys=True)
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("form", ["packed", "tree"])
 def test_a_write_changes_each_match_once_or_nothing_and_so_does_its_log(form: str, tmp_path: Path) -> None:
     random, server, log = Random(form), MemoryServer(), LogBuffer()

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.config.config import Config
-from miniredis.config.reader import ConfigError, read_lines
+from config.building import config_of
+from miniredis.config.reader import ConfigError
 from miniredis.config.values import Integer
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules import loading
@@ -78,7 +78,7 @@ def test_a_module_is_found_by_the_name_of_its_entry_point(monkeypatch: pytest.Mo
         return EntryPoints([point]).select(group=group, name=name)
 
     monkeypatch.setattr(importlib.metadata, "entry_points", entry_points)
-    _, client = serving(b"counting")
+    client = MemoryServer(configured(b"counting")).connect()
     assert call(client, "TALLY.ADD k 1") == b":1\r\n"
 
 
@@ -159,12 +159,6 @@ def test_module_loadex_sets_directives_of_the_module(client):
     assert b"must be between" in call(client, "MODULE LOADEX modules.sample CONFIG tally.most 101")
     assert b"Unknown option" in call(client, "MODULE LOADEX modules.sample CONFIG maxmemory 1")
     assert call(client, "MODULE LOADEX modules.sample WHAT") == FAILED
-
-
-def config_of(text: bytes) -> Config:
-    config = Config()
-    config.load(read_lines(text))
-    return config
 
 
 def test_a_configuration_file_sets_directives_of_a_module():

@@ -6,14 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.testing.memory import MemoryClient, MemoryServer
+from miniredis.testing.memory import MemoryClient
 from modules.servers import call
 from persistence.harness import DiskServer
-
-
-@pytest.fixture
-def client() -> MemoryClient:
-    return MemoryServer().connect()
 
 
 def run(client: MemoryClient, script: str) -> bytes:

@@ -11,6 +11,7 @@ from random import Random
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import gorilla
@@ -20,11 +21,7 @@ from miniredis.modules.timeseries.series import Series
 from native_build import build_native
 
 ODD_VALUES = [0.0, -0.0, 1.5, 5e-324, float("inf"), float("nan"), *array("d", b"\xff" * 8 + Random(1).randbytes(40))]
-
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory: pytest.TempPathFactory):
-    return build_native("samples", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("samples")
 
 
 def test_a_series_is_small_and_knows_its_size():

@@ -44,6 +44,7 @@ def ranged(client: MemoryClient, words: str) -> list[Any]:
     return samples(call(client, f"TS.RANGE {words}"))
 
 
+@pytest.mark.medium
 @settings(max_examples=40, deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 200), st.integers(-9, 9)), max_size=60), st.integers(1, 40), st.integers(0, 9))
 def test_a_compaction_rule_writes_the_same_as_an_aggregated_range(

@@ -53,7 +53,7 @@ def outcomes(kind: str, seed: int) -> Iterator[tuple[str, bytes]]:
     assert not server.engine.stats.counters.unexpected_errors, server.logged[-1]
 
 
-@pytest.mark.parametrize("seed", nightly_except(range(8), 0, 1, 2))
+@pytest.mark.parametrize("seed", nightly_except(range(8), 0, 1))
 @pytest.mark.parametrize("kind", CALLS)
 def test_c_and_python_agree(kind: str, seed: int, built: dict[str, ModuleType], monkeypatch: pytest.MonkeyPatch):
     expected = list(outcomes(kind, seed))

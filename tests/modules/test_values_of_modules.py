@@ -8,19 +8,19 @@ import tracemalloc
 
 import pytest
 
+from keyspace.saving import load, saved
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_values import build_registry
 from miniredis.formats.registry import TYPE_MODULE_2, CommandSink, SkippedValue
-from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
 from miniredis.modules.api import server_of
 from miniredis.modules.items import ItemReader, ItemWriter, read_item
 from miniredis.modules.measuring import SHARE_NS
 from miniredis.modules.value_codecs import ModuleCodec, module_type_id
 from miniredis.modules.values import ModuleValue
 from miniredis.persistence.checks.check_rdb import check_rdb
-from miniredis.testing.memory import MemoryServer
 from modules.sample import Tally
 from modules.servers import call, serving
 
@@ -30,12 +30,6 @@ SAMPLE = b"modules.sample"
 @pytest.fixture
 def served():
     return serving(SAMPLE)
-
-
-def saved(server: MemoryServer) -> bytes:
-    writer = SnapshotWriter(server.engine.keyspace)
-    writer.begin([], [])
-    return b"".join(iter(writer.step, b""))
 
 
 def test_a_snapshot_with_module_values_loads_byte_by_byte(server, client):
@@ -54,10 +48,8 @@ def test_loading_without_the_module_names_the_missing_type(server, client):
     call(client, "TALLY.ADD k 1")
     data = saved(server)
     other, _ = serving()
-    loader = SnapshotLoader(other.engine.keyspace, False)
-    loader.reader.feed(data)
     with pytest.raises(FormatError, match="tally-val"):
-        loader.run(100)
+        load(other, data)
 
 
 def test_dump_and_restore_copy_a_module_value(server, client):

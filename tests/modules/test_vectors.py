@@ -9,6 +9,7 @@ from contextlib import suppress
 
 import pytest
 
+from budget import examples
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
@@ -336,7 +337,7 @@ def test_filters_in_c_and_python_give_the_same_results(
     operands = b". .a .b .c 0 1 2.5 -3 'x' \"12\" '' null [1,2] ['x',2] []".split()
     operators = [*OPERATORS, b"!=", b"==", b">", b"and", b"or"]
     sure = 0
-    for _ in range(4000):
+    for _ in range(examples(4000)):
         text = chance.choice(operands)
         for _ in range(chance.randrange(4)):
             text = b" ".join(
@@ -354,7 +355,7 @@ def test_filters_in_c_and_python_give_the_same_results(
             assert compiled.matches(attributes) is compiled.matches_in_python(attributes)
             matcher = compiled._matcher
             sure += matcher is not None and matcher.match(attributes) is not None
-    assert sure > 5000
+    assert sure > examples(5000)
     bad = [(), ((17, 1),), ((0, None),), ((16, 1.0), (16, 2.0)), ((16, 1),), ((99, 1),), ((16, 1.0),) * 70, (5,)]
     for steps in bad:
         with pytest.raises(ValueError, match="no such program"):

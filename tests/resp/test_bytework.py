@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from compiler.fixtures import build_native_fixture
 from miniredis.formats import aof
 from miniredis.resp import decoder, encoder
 from miniredis.resp.bytework import (
@@ -27,12 +28,8 @@ from miniredis.resp.decoder import RequestDecoder
 from miniredis.resp.encoder import append_bulk, append_reply, encode_command
 from miniredis.resp.errors import ProtocolError
 from miniredis.resp.replies import MapReply, SetReply, Status
-from native_build import build_native
 
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("bytework", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("bytework")
 
 
 integers = st.integers(min_value=-(1 << 64), max_value=1 << 64)

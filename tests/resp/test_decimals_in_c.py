@@ -9,14 +9,11 @@ from types import ModuleType
 import pytest
 
 from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.resp import numbers
 from miniredis.resp.numbers import add_long_double
-from native_build import build_native
 
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("decimals", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("decimals")
 
 
 def decimal(random: Random) -> bytes:

@@ -33,6 +33,8 @@ from native_build import load_native
 
 #: Processor time, so that other processes do not matter.
 LIMIT_S = 0.2
+#: For probes that only repeat themselves.
+SHORT_LIMIT_S = 0.05
 #: For probes that must end by themselves.
 LONG_LIMIT_S = 3.0
 
@@ -334,7 +336,7 @@ def main(library: str, names: list[str]) -> None:
     prober = Prober(load_native(Path(library)).Bridge if library else None)
     for name in names:
         script, expected = PROBES[name]
-        limit_s = LIMIT_S if KILLED in expected else LONG_LIMIT_S
+        limit_s = SHORT_LIMIT_S if expected == KILLED else LIMIT_S if KILLED in expected else LONG_LIMIT_S
         print(json.dumps({"begins": name}), flush=True)
         start = time.process_time()
         said = prober.run(script if isinstance(script, bytes) else script.encode("latin-1"), limit_s)

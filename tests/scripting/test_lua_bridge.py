@@ -153,13 +153,14 @@ def test_lupa_is_used_alone_if_the_bridge_cannot_load() -> None:
 
 
 def test_freed_memory_of_lua_is_reused_and_little_of_it_is_kept(sandbox: Sandbox, run: Callable[..., object]) -> None:
+    """Lua hashes only some bytes of a long string, so all parts of these strings differ."""
     script = b"""local all, size = {}, 0
-    for i = 1, 100000 do all[i] = {string.rep("x", i % 300) .. i} end
+    for i = 1, 100000 do all[i] = {string.rep(string.format("%011d", i), 1 + i % 27)} end
     for i = 1, 100000 do size = size + #all[i][1] end
     all = nil collectgarbage() return size"""
     before = sandbox.memory_used()
     for _ in range(2):
-        assert run(script) == sum(number % 300 + len(str(number)) for number in range(1, 100_001))
+        assert run(script) == sum(11 * (1 + number % 27) for number in range(1, 100_001))
         assert sandbox.memory_used() < before + (2 << 20)
 
 

@@ -7,6 +7,7 @@ from types import ModuleType
 
 import pytest
 
+from budget import examples
 from miniredis.scripting.host import ScriptKilled
 from scripting import library_samples as samples
 from scripting.library_samples import CountingHost
@@ -19,7 +20,7 @@ def hosts(lua_bridge: ModuleType) -> tuple[CountingHost, CountingHost]:
 
 def test_random_calls_give_the_same_results(hosts: tuple[CountingHost, CountingHost]) -> None:
     native, twin = hosts
-    for script, argv in samples.calls(Random(1), 600):
+    for script, argv in samples.calls(Random(1), examples(600)):
         assert native.run(script, argv) == twin.run(script, argv), (script, argv)
 
 

@@ -180,7 +180,7 @@ def test_array_elements_of_every_encoding_are_loaded(run):
     assert value.cursor == 3
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize(("step", "text"), [(1, b"%d"), (1, b"%90d"), (20, b"%d"), (5000, b"%d")])
 def test_an_array_knows_its_memory_also_after_removals(step: int, text: bytes) -> None:
     def taken() -> int:

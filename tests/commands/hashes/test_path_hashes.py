@@ -7,10 +7,11 @@ from random import Random
 import hiredis
 import pytest
 
+from keyspace.saving import saved
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.rdb_primitives import RdbSource
 from miniredis.formats.registry import CommandSink
-from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
 
 from commands.conftest import CommandServer
 
@@ -133,9 +134,7 @@ def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, w
     assert any(argv[0].startswith(b"PH") for argv in commands) == (form != "auto")
     for argv in commands:
         Running(replica.replaying_client()).command(argv)
-    writer = SnapshotWriter(server.engine.keyspace, version=0 if form == "auto" else 81)
-    writer.begin([], [])
-    data = b"".join(iter(writer.step, b""))
+    data = saved(server, version=0 if form == "auto" else 81)
     assert data.startswith(b"REDIS0010" if form == "auto" else b"VALKEY081")
     loader = SnapshotLoader(loaded.engine.keyspace, drop_expired=False, verify=True, total_size=len(data))
     for at in range(0, len(data), 7):

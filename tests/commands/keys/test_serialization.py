@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from miniredis.config.config import Config
+from config.building import config_with
 from miniredis.testing.memory import MemoryServer
 
 from commands.recording import Record
@@ -14,9 +14,7 @@ from commands.recording import Record
 
 @pytest.fixture
 def call() -> Callable[..., bytes]:
-    config = Config()
-    config.assign("enable-debug-command", b"yes")
-    return MemoryServer(config).connect().call
+    return MemoryServer(config_with(enable_debug_command=b"yes")).connect().call
 
 
 def bulk(reply: bytes) -> bytes:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from miniredis.config.config import Config
+from config.building import config_with
 
 from commands.conftest import CommandClient, CommandServer
 
@@ -12,9 +12,7 @@ WORD = "word" * 12
 
 
 def debugger() -> tuple[CommandServer, CommandClient]:
-    config = Config()
-    config.assign("enable-debug-command", b"yes")
-    server = CommandServer(config)
+    server = CommandServer(config_with(enable_debug_command=b"yes"))
     return server, server.client()
 
 

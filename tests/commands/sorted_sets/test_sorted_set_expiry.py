@@ -6,13 +6,14 @@ from random import Random
 
 import pytest
 
+from keyspace.saving import load
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.member_expiry import encode_expiries, expiry_command
 from miniredis.formats.rdb_file import EXTENSION, RdbWriter
 from miniredis.formats.registry import CommandSink
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
-from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+from miniredis.keyspace.snapshot import SnapshotWriter
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
 from commands.witness import Witness
@@ -42,14 +43,6 @@ def payload_of(client, key=b"z"):
 
 def value_of(server, key=b"z"):
     return server.engine.keyspace.databases[0].table.get(key)
-
-
-def load(server, data):
-    loader = SnapshotLoader(server.engine.keyspace, drop_expired=False, verify=True, total_size=len(data))
-    loader.reader.feed(data)
-    loader.reader.finish()
-    while loader.run() != LOADED:
-        pass
 
 
 def test_members_expire_and_leave_the_ranks(client: CommandClient, clock: ServerClock, witness: Witness) -> None:

@@ -8,6 +8,7 @@ from types import ModuleType
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.flat_forms import FLAT_LIMIT, LIST_LISTPACK
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists import list_packs
@@ -15,17 +16,12 @@ from miniredis.datatypes.lists.lists import ListValue
 from miniredis.formats.codecs import list_codec
 from miniredis.formats.compact.listpack import decode, encode_in_python
 from miniredis.resp.bytework import encode_bulk_in_python
-from native_build import build_native
 
 NUMBERS = [
     b"%d" % (sign * (1 << bits) - less) for bits in (0, 7, 12, 15, 23, 31, 63) for sign in (1, -1) for less in (0, 1)
 ]
 TEXTS = [b"", b"-0", b"007", b"\xff", *[b"x" * size for size in (63, 64, 125, 126, 300, 4095, 4096, 16377, 16378)]]
-
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("list_packs", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("list_packs")
 
 
 def pack_of(elements: list[bytes]) -> bytes:

@@ -119,7 +119,7 @@ def scattered(seed: int, count: int) -> list[tuple[float, float]]:
     return [(chance.uniform(-150, 150), chance.uniform(-60, 60)) for _ in range(count)]
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(3))
 def test_score_ranges_cover_every_place_inside_an_area(seed):
     chance = random.Random(seed)

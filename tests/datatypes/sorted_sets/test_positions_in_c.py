@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import product
 from math import inf
 from random import Random
 from types import ModuleType
@@ -11,17 +12,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.sorted_sets.geo import LATITUDE_LIMIT, score_of, within_in_python
-from native_build import build_native
 
 scores = st.integers(0, (1 << 52) - 1).map(float) | st.floats(allow_nan=False)
 latitudes = st.floats(-LATITUDE_LIMIT, LATITUDE_LIMIT)
 lengths = st.floats(0, 3e7) | st.just(inf)
-
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("positions", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("positions")
 
 
 def found_by(within, scores, extent, most_m):
@@ -41,7 +38,7 @@ def test_within_is_equal_in_c_and_python(native, found, extent, most_m):
 
 def test_the_quick_bounds_skip_no_place_near_the_border(native):
     random = Random(1)
-    for _ in range(150):
+    for _ in range(examples(150)):
         latitude, degrees = random.uniform(-85, 85), 10 ** random.uniform(-5, 1)
         places = [(random.uniform(-5, 5) * degrees, latitude + random.uniform(-1, 1) * degrees) for _ in range(100)]
         found = [score_of(*place) for place in places if abs(place[1]) < LATITUDE_LIMIT]
@@ -51,13 +48,10 @@ def test_the_quick_bounds_skip_no_place_near_the_border(native):
 
 
 @pytest.mark.parametrize("latitude", [0.0, 60.0, -84.0])
-@pytest.mark.parametrize("longitude", [0.0, 179.5, -179.9])
-def test_circles_are_complete_near_the_poles_and_the_date_line(
-    native: ModuleType, longitude: float, latitude: float
-) -> None:
+def test_circles_are_complete_near_the_poles_and_the_date_line(native: ModuleType, latitude: float) -> None:
     places = [(east, latitude + north / 2) for east in range(-180, 181) for north in range(-2, 3)]
     found: list[object] = [float(score_of(*place)) for place in places]
-    extent = [longitude, latitude, inf, inf]
-    for most_m in (100_000.0, 500_000.0, 700_000.0):
+    for longitude, most_m in product((0.0, 179.5, -179.9), (100_000.0, 500_000.0, 700_000.0)):
+        extent = [longitude, latitude, inf, inf]
         near = found_by(within_in_python, found, extent, most_m)
         assert found_by(native.within, found, extent, most_m) == near != []

@@ -12,12 +12,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.sorted_sets import score_packs
 from miniredis.datatypes.sorted_sets.score_packs import NO_SCORES, scores_count
 from miniredis.datatypes.sorted_sets.score_pairs import BOTH, MEMBERS, SCORES
 from miniredis.formats.compact.listpack import ListpackReader, encode
 from miniredis.resp.numbers import format_double
-from native_build import build_native
 
 MEMBER_CHOICES = [b"", b"007", b"-0", *(b"x" * size for size in (63, 64, 125, 126, 255))]
 MEMBER_CHOICES += [b"%d" % (sign << bits) for bits in (0, 7, 12, 15, 23, 31, 63) for sign in (1, -1)]
@@ -37,11 +37,7 @@ SCORE_CHOICES = [
     math.inf,
     -math.inf,
 ]
-
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory):
-    return build_native("score_packs", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("score_packs")
 
 
 def calls(random, count):

@@ -73,8 +73,9 @@ def test_a_tree_that_grows_and_shrinks_agrees_with_python(new_pairs, monkeypatch
     random = Random(spread)
     scores = [random.randint(-spread, spread) / 8 for _ in range(3000)]
     pairs, model = filled(new_pairs(), 3000, scores.__getitem__), filled(PairsInPython(), 3000, scores.__getitem__)
+    period = min(examples(4000), 4000)
     for step in range(examples(4000)):
-        name, *arguments = random_call(random, len(model), spread, step % 4000 < 2000)
+        name, *arguments = random_call(random, len(model), spread, step % period < period // 2)
         assert getattr(pairs, name)(*arguments) == getattr(model, name)(*arguments), (name, arguments)
         assert len(pairs) == len(model)
         if step % 200 == 0:

@@ -9,21 +9,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.sorted_sets.sorting import (
     sort_integers_in_python,
     sort_pairs_in_python,
 )
-from native_build import build_native
 
 integers = st.integers(-(10**16), 10**16).map(lambda number: b"%d" % number) | st.integers(-9, 9).map(
     lambda number: b"%03d" % number
 )
 others = st.sampled_from([b"", b"-", b"1.5", b"--1", b"x", b"1 ", b"9" * 16])
-
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("sorting", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("sorting")
 
 
 @settings(max_examples=examples(300))

@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 
+from budget import examples
 from miniredis.datatypes.streams.id_maps import IdMapInPython
 from miniredis.datatypes.streams.stream_ids import MAX_ID
 from native_build import build_native
@@ -23,7 +24,8 @@ def test_both_versions_behave_like_a_sorted_dict(native, width: int) -> None:
     keys = [0, MAX_ID, *(random.randrange(40) << 64 | random.getrandbits(64) for _ in range(900))]
     ordered = sorted(keys)
     changes = [(key, True) for key in ordered[::3] + keys + ordered[::-2]]
-    changes += [(random.choice(keys), random.random() < 0.3) for _ in range(1500)] + [(key, False) for key in ordered]
+    changes += [(random.choice(keys), random.random() < 0.3) for _ in range(examples(1500))]
+    changes += [(key, False) for key in ordered]
     for step, (key, stores) in enumerate(changes):
         row = tuple(random.choice([-1, -(1 << 63), (1 << 63) - 1, step]) for _ in range(width))
         old = model.pop(key, None)
@@ -59,7 +61,8 @@ def test_the_memory_of_c_follows_the_number_of_keys_and_is_reported(native, kept
 def test_packed_blocks_keep_all_rows_under_random_changes(native, width: int) -> None:
     random, maps = Random(width), [native(width), IdMapInPython(width)]
     keys = sorted({0, MAX_ID, *(random.getrandbits(random.choice([9, 14, 70, 128])) for _ in range(5000))})
-    changes = [(key, True) for key in keys[::2]] + [(random.choice(keys), step % 5 > 1) for step in range(9000)]
+    changes = [(key, True) for key in keys[::2]]
+    changes += [(random.choice(keys), step % 5 > 1) for step in range(examples(9000))]
     changes += [(key, False) for key in keys if random.random() < 0.9] + [(key, True) for key in keys[::-3]]
     for step, (key, stores) in enumerate(changes):
         row = tuple(random.choice([0, 1, -(1 << 63), (1 << 63) - 1, step]) for _ in range(width))

@@ -9,6 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams import stream_blocks, stream_ids
 from miniredis.datatypes.streams.stream_entries import append_entry_in_python
@@ -16,7 +17,6 @@ from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id_in_python, 
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.replies import EncodedItems
-from native_build import build_native
 
 numbers = st.integers(0, (1 << 64) - 1) | st.sampled_from([0, 1, 127, 128, 1 << 14, 1 << 35, (1 << 64) - 1])
 integers = st.integers(-(1 << 64), 1 << 64) | st.sampled_from([-(1 << 63), (1 << 63) - 1, -(1 << 63) - 1, 1 << 63])
@@ -26,11 +26,7 @@ texts = (
     | st.sampled_from([b"-0", b"00", b"-", b"01", b"-01", b"+1", b" 1", b"1 ", b"x" * 63, b"x" * 64, b"9" * 21])
     | st.integers(60, 20_000).map(lambda length: b"y" * length)
 )
-
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("entries", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("entries")
 
 
 def both(native: ModuleType, master_id: int, entry_id: int, fields: list[bytes], items: list[bytes]) -> int:

@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.murmur import MASK_64, hash32_in_python, hash64_in_python
 from miniredis.datatypes.strings.bitmaps import combine_in_python, count_ones_in_python
 from miniredis.datatypes.strings.hyperloglog import (
@@ -25,14 +26,9 @@ from miniredis.datatypes.strings.hyperloglog import (
     unpack_registers_in_python,
     unpack_runs_in_python,
 )
-from native_build import build_native
 
 strings = st.binary(max_size=700) | st.binary(max_size=700).map(bytearray) | st.just(b"\xff" * 600)
-
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("bits", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("bits")
 
 
 @settings(max_examples=examples(200))
@@ -105,7 +101,7 @@ def set_in_both(native: ModuleType, blob: bytearray, index: int, count: int, lim
 
 def test_runs_are_split_and_merged_equally(native: ModuleType) -> None:
     random = Random(1)
-    for _ in range(3000):
+    for _ in range(examples(3000)):
         runs = random.choices(b"\0\0\1\x3f\x40\x40\x41\x80\x80\x81\x83\x84\xff", k=random.randrange(30))
         blob = bytearray(16) + bytes(runs)
         index = random.randrange(random.choice([4, 100, 1500]))
@@ -120,7 +116,7 @@ def test_the_run_of_a_register_is_found_equally(native: ModuleType, runs: bytes,
 
 def test_long_rows_of_runs_are_read_equally(native: ModuleType) -> None:
     random = Random(1)
-    for _ in range(40):
+    for _ in range(examples(40)):
         blob = new_sparse()
         for _ in range(random.choice([0, 30, 150])):
             set_register(blob, random.randrange(random.choice([400, REGISTERS])), random.randint(1, 32), 3000)

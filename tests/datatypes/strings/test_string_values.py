@@ -37,6 +37,7 @@ def table_of(a: bytes, b: bytes) -> list[list[int]]:
     return table
 
 
+@pytest.mark.medium
 @given(st.text("ab", max_size=20), st.text("abc", max_size=20))
 def test_common_subsequences_agree_with_the_textbook_algorithm(a_text: str, b_text: str) -> None:
     a, b = a_text.encode(), b_text.encode()

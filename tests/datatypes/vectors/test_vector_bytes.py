@@ -10,14 +10,11 @@ from typing import Any
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.vectors import vector_bytes
 from miniredis.datatypes.vectors.vector_bytes import NOBODY
-from native_build import build_native
 
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory: pytest.TempPathFactory) -> Any:
-    return build_native("vectors", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("vectors")
 
 
 @pytest.fixture(params=[pytest.param("C", marks=pytest.mark.external), "Python"])

@@ -12,6 +12,8 @@ from typing import Any
 
 import pytest
 
+from budget import examples, nightly_except
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.vectors import hnsw
 from miniredis.datatypes.vectors.flat_index import FlatIndexInPython, project_in_python
 from miniredis.datatypes.vectors.hnsw import VectorIndexInPython
@@ -23,10 +25,7 @@ from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.modules.vectors.serialization import read_node_in_python
 from native_build import build_native
 
-
-@pytest.fixture(scope="session")
-def native(tmp_path_factory: pytest.TempPathFactory) -> Any:
-    return build_native("vectors", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("vectors")
 
 
 @pytest.fixture(params=[pytest.param("C", marks=pytest.mark.external), "Python"])
@@ -121,12 +120,12 @@ def test_binary_vectors_keep_only_the_signs(kinds: tuple[Any, Any]) -> None:
         assert index.search(f32(1, 1, 1, 1), 1, 1, None) == [(expected, 0)]
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", nightly_except(range(4), 0, 1))
 def test_the_graph_finds_the_nearest_vectors_of_a_flat_search(kinds: tuple[Any, Any], native: Any, seed: int) -> None:
     """After random additions, replacements and deletions."""
     chance = random.Random(seed)
     is_c = kinds[0] is native.VectorIndex
-    steps = 6000 if is_c else 500
+    steps = min(examples(6000), 6000) if is_c else 500
     dimension = chance.choice([3, 8, 24])
     metric = chance.choice([b"COSINE", b"L2"])
     m = chance.choice([5, 16])
@@ -157,13 +156,14 @@ def test_the_graph_finds_the_nearest_vectors_of_a_flat_search(kinds: tuple[Any, 
     assert index.search(f32(*[1.0] * dimension), 5, 10, None) == []
 
 
-def test_graphs_in_c_and_python_have_equal_links(native: Any) -> None:
+@pytest.mark.parametrize("labels", nightly_except([80, 200], 80))
+def test_graphs_in_c_and_python_have_equal_links(native: Any, labels: int) -> None:
     """Sums of small integers are exact, so both implementations compute equal distances."""
     chance = random.Random(11)
     for m in (2, 4, 16):
         pair = [kind(6, b"L2", b"f32", m, 30) for kind in (native.VectorIndex, VectorIndexInPython)]
-        for _ in range(700):
-            label = chance.randrange(200)
+        for _ in range(7 * labels // 2):
+            label = chance.randrange(labels)
             vector = f32(*[chance.randrange(-9, 10) for _ in range(6)])
             if chance.random() < 0.3:
                 assert len({index.remove(label) for index in pair}) == 1
@@ -171,10 +171,10 @@ def test_graphs_in_c_and_python_have_equal_links(native: Any) -> None:
                 for index in pair:
                     index.add(label, vector)
         assert pair[0].highest_level() == pair[1].highest_level() > 0
-        for label in range(200):
+        for label in range(labels):
             assert pair[0].links(label) == pair[1].links(label)
             assert pair[0].stored(label) == pair[1].stored(label)
-        for _ in range(50):
+        for _ in range(labels // 4):
             vector = f32(*[chance.randrange(-9, 10) for _ in range(6)])
             allowed = bytearray(chance.randbytes(25))
             for chosen in (None, allowed):
@@ -205,7 +205,7 @@ def test_equal_vectors_do_not_make_others_unreachable(kinds: tuple[Any, Any]) ->
 def test_within_finds_the_vectors_in_a_radius(kinds: tuple[Any, Any]) -> None:
     chance = random.Random(2)
     vectors = [f32(*[chance.gauss(0, 1) for _ in range(4)]) for _ in range(400)]
-    indexes = [kind(4, b"L2", b"f32") for kind in kinds]
+    indexes = [kinds[0](4, b"L2", b"f32", 8, 20), kinds[1](4, b"L2", b"f32")]
     for label, vector in enumerate(vectors):
         for index in indexes:
             index.add(label, vector)
@@ -222,7 +222,7 @@ def test_within_finds_the_vectors_in_a_radius(kinds: tuple[Any, Any]) -> None:
 
 @pytest.mark.medium
 def test_search_returns_only_allowed_labels(kinds: tuple[Any, Any]) -> None:
-    index = kinds[0](2, b"L2", b"f32")
+    index = kinds[0](2, b"L2", b"f32", 16, 20)
     for label in range(300):
         index.add(label, f32(label, 0))
     some = bytearray(40)
@@ -594,6 +594,7 @@ def test_scan_measures_a_part_of_the_index(kinds: tuple[Any, Any]) -> None:
             index.scan(b"", 1, inf, None, 0, 5)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("chosen", [False, True])
 def test_a_search_in_steps_finds_the_same(kinds: tuple[Any, Any], chosen: bool) -> None:
     graph = kinds[0](4, b"L2", b"f32", 8, 20)
@@ -649,7 +650,7 @@ def test_a_search_in_steps_refuses_wrong_arguments(native: Any) -> None:
         graph.begin(f32(1, 2), 1, 0.0, 0.0, None).step(0)
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.interpreted
 @pytest.mark.parametrize("metric", [b"L2", b"COSINE", b"IP"])
 def test_copies_of_a_vector_are_added_with_no_more_distances_than_different_vectors(
@@ -700,7 +701,7 @@ def test_the_memory_of_an_index_has_room_for_its_vectors(kinds: tuple[Any, Any])
     assert index.memory() >= empty + 200 * 400
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize(("metric", "storage"), [(b"COSINE", b"q8"), (b"L2", b"f32")])
 def test_a_beam_finds_the_nearest_vectors_while_the_graph_changes(metric, storage, monkeypatch) -> None:
     monkeypatch.setattr(hnsw, "LARGE_GRAPH", 20)
@@ -793,9 +794,10 @@ def test_copies_are_removed_and_found_alike_in_c_and_python(native: Any, metric:
 
 @pytest.mark.parametrize("metric", [b"L2", b"IP"])
 @pytest.mark.parametrize("effort", [1, 4])
-def test_a_tight_graph_of_many_copies_has_equal_links_in_c_and_python(native: Any, metric: bytes, effort: int) -> None:
+@pytest.mark.parametrize("first", nightly_except(range(3), 1))
+def test_a_tight_graph_of_many_copies_has_equal_links_in_c_and_python(native: Any, metric, effort, first) -> None:
     """With so little effort a copy often misses its chain, and full nodes must choose between copies."""
-    for seed in range(12):
+    for seed in range(first, 12, 3):
         chance = random.Random(seed)
         vectors = [f32(*[chance.randrange(-2, 3) for _ in range(2 + seed)]) for _ in range(6 + 2 * seed)]
         pair = [kind(2 + seed, metric, b"f32", 2, effort) for kind in (native.VectorIndex, VectorIndexInPython)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from config.building import config_with
 from miniredis.commands.declaration import CATEGORIES
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
@@ -169,9 +170,7 @@ def test_auth_needs_the_password_of_an_enabled_user() -> None:
 
 
 def test_requirepass_sets_the_password_of_the_default_user() -> None:
-    config = Config()
-    config.assign("requirepass", b"sesame")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(requirepass=b"sesame"))
     client = server.connect()
     assert client.call(b"PING").startswith(b"-NOAUTH")
     assert client.call(b"HELLO", b"3", b"AUTH", b"default", b"sesame").startswith(b"%")
@@ -259,9 +258,7 @@ def test_equal_denials_within_a_minute_share_one_log_entry() -> None:
 
 def test_acllog_max_len_bounds_the_acl_log() -> None:
     """Clients that have not authenticated can add entries too."""
-    config = Config()
-    config.assign("acllog-max-len", b"3")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(acllog_max_len=b"3"))
     client = server.connect()
     for number in range(10):
         client.call(b"AUTH", b"user%d" % number, b"x")
@@ -310,6 +307,7 @@ def test_patterns_after_a_star_are_refused(client):
     assert client.call(b"ACL", b"SETUSER", b"u", b"(+get", b"~a").startswith(b"-ERR Unmatched parenthesis")
 
 
+@pytest.mark.medium
 def test_users_with_thousands_of_rules_are_stored_and_shown(server):
     set_user(
         server,
@@ -357,9 +355,7 @@ def test_repeated_patterns_are_merged_and_passwords_and_selectors_removed(server
 
 
 def test_acl_pubsub_default_sets_the_channels_of_new_users() -> None:
-    config = Config()
-    config.assign("acl-pubsub-default", b"allchannels")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(acl_pubsub_default=b"allchannels"))
     set_user(server, b"(+get)")
     assert server.engine.acl.describe()[1] == b"user u off sanitize-payload &* -@all (&* -@all +get)"
 

@@ -9,30 +9,27 @@ from miniredis.config.config import Config
 from miniredis.dispatch.acl.acl_databases import denied_database
 from miniredis.dispatch.gates import GATE_ACL
 from miniredis.testing.memory import MemoryClient, MemoryServer
+from modules.servers import call
 
 DENIED = b"-NOPERM No permissions to access database\r\n"
 
 
-def ask(client: MemoryClient, text: str) -> bytes:
-    return client.call(*text.encode().split())
-
-
 def client_with(server: MemoryServer, rules: str) -> MemoryClient:
     """A client of the user `u`, who has `rules` in addition to all commands, keys and channels."""
-    assert ask(server.connect(), f"ACL SETUSER u reset on nopass ~* &* +@all {rules}") == b"+OK\r\n"
+    assert call(server.connect(), f"ACL SETUSER u reset on nopass ~* &* +@all {rules}") == b"+OK\r\n"
     client = server.connect()
-    assert ask(client, "AUTH u x") == b"+OK\r\n"
+    assert call(client, "AUTH u x") == b"+OK\r\n"
     return client
 
 
 def test_commands_with_keys_need_permission_for_the_current_database() -> None:
     client = client_with(MemoryServer(), "db=1")
     for command in ("GET a", "SET a 1", "KEYS *", "SCAN 0", "DBSIZE", "FLUSHDB", "RANDOMKEY", "EVAL x 0", "WATCH a"):
-        assert ask(client, command) == DENIED
+        assert call(client, command) == DENIED
     for command in ("PING", "CLIENT ID", "PUBLISH a b", "SPUBLISH a b", "MULTI", "DISCARD", "UNWATCH", "COMMAND COUNT"):
-        assert not ask(client, command).startswith(b"-")
-    assert ask(client, "SELECT 1") == ask(client, "SET a 1") == b"+OK\r\n"
-    assert ask(client, "GET a") == b"$1\r\n1\r\n"
+        assert not call(client, command).startswith(b"-")
+    assert call(client, "SELECT 1") == call(client, "SET a 1") == b"+OK\r\n"
+    assert call(client, "GET a") == b"$1\r\n1\r\n"
 
 
 def test_commands_that_name_a_database_need_permission_for_it() -> None:
@@ -45,64 +42,64 @@ def test_commands_that_name_a_database_need_permission_for_it() -> None:
         "COPY a b DB 2",
         "COPY a b REPLACE DB 2 REPLACE",
     ):
-        assert ask(client, command) == DENIED
-    assert ask(client, "SELECT 99") == b"-ERR DB index is out of range\r\n"
-    assert ask(client, "SWAPDB x 2") == b"-ERR invalid first DB index\r\n"
-    assert ask(client, "COPY a b DB 2 NOSUCH") == ask(client, "COPY a b DB 2 DB") == b"-ERR syntax error\r\n"
-    assert ask(client, "SWAPDB 0 1") == ask(client, "SELECT 1") == b"+OK\r\n"
-    assert ask(client, "MOVE a 0") == ask(client, "COPY a b DB 0") == b":0\r\n"
+        assert call(client, command) == DENIED
+    assert call(client, "SELECT 99") == b"-ERR DB index is out of range\r\n"
+    assert call(client, "SWAPDB x 2") == b"-ERR invalid first DB index\r\n"
+    assert call(client, "COPY a b DB 2 NOSUCH") == call(client, "COPY a b DB 2 DB") == b"-ERR syntax error\r\n"
+    assert call(client, "SWAPDB 0 1") == call(client, "SELECT 1") == b"+OK\r\n"
+    assert call(client, "MOVE a 0") == call(client, "COPY a b DB 0") == b":0\r\n"
 
 
 def test_move_needs_the_current_database_and_swapdb_only_the_named_ones() -> None:
     client = client_with(MemoryServer(), "db=1,2")
-    assert ask(client, "MOVE a 1") == ask(client, "COPY a b DB 1") == DENIED
-    assert ask(client, "SWAPDB 1 2") == b"+OK\r\n"
+    assert call(client, "MOVE a 1") == call(client, "COPY a b DB 1") == DENIED
+    assert call(client, "SWAPDB 1 2") == b"+OK\r\n"
 
 
 def test_flushall_needs_permission_for_every_database(server):
-    assert ask(client_with(server, "db=0,1,2"), "FLUSHALL") == DENIED
+    assert call(client_with(server, "db=0,1,2"), "FLUSHALL") == DENIED
     every = ",".join(map(str, range(len(server.engine.keyspace.databases))))
-    assert ask(client_with(server, f"db={every}"), "FLUSHALL") == b"+OK\r\n"
+    assert call(client_with(server, f"db={every}"), "FLUSHALL") == b"+OK\r\n"
 
 
 def test_one_selector_must_allow_the_command_its_keys_and_its_databases() -> None:
     client = client_with(MemoryServer(), "db=0 (~b db=0,1 +copy +get)")
-    assert ask(client, "COPY a b DB 1") == (b"-NOPERM No permissions to access a key\r\n")
-    assert ask(client, "COPY b b DB 1") == b":0\r\n"
-    assert ask(client, "SWAPDB 0 1") == b"-NOPERM User u has no permissions to run the 'swapdb' command\r\n"
-    assert ask(client, "GET a") == b"$-1\r\n"
+    assert call(client, "COPY a b DB 1") == (b"-NOPERM No permissions to access a key\r\n")
+    assert call(client, "COPY b b DB 1") == b":0\r\n"
+    assert call(client, "SWAPDB 0 1") == b"-NOPERM User u has no permissions to run the 'swapdb' command\r\n"
+    assert call(client, "GET a") == b"$-1\r\n"
 
 
 def test_a_transaction_checks_databases_when_queued_and_when_executed(server):
     client = client_with(server, "db=0")
-    assert ask(client, "MULTI") == b"+OK\r\n"
-    assert ask(client, "GET a") == b"+QUEUED\r\n"
-    assert ask(server.connect(), "ACL SETUSER u db=1") == b"+OK\r\n"
-    refused = ask(client, "EXEC")
+    assert call(client, "MULTI") == b"+OK\r\n"
+    assert call(client, "GET a") == b"+QUEUED\r\n"
+    assert call(server.connect(), "ACL SETUSER u db=1") == b"+OK\r\n"
+    refused = call(client, "EXEC")
     assert refused.startswith(b"*1\r\n-NOPERM ACLs rules changed between the moment the transaction was accumulated")
     assert refused.endswith(b"for the following reason: no permission\r\n")
-    ask(client, "MULTI")
-    assert ask(client, "GET a") == DENIED
-    assert ask(client, "EXEC").startswith(b"-EXECABORT")
+    call(client, "MULTI")
+    assert call(client, "GET a") == DENIED
+    assert call(client, "EXEC").startswith(b"-EXECABORT")
 
 
 def test_acl_dryrun_and_acl_log_name_the_database(server):
     client = client_with(server, "db=1")
     other = server.connect()
     denied = b"User u has no permissions to access database "
-    assert ask(other, "ACL DRYRUN u SELECT 2").endswith(denied + b"2\r\n")
-    assert ask(other, "ACL DRYRUN u get k").endswith(denied + b"get\r\n")
-    ask(other, "SELECT 1")
-    assert ask(other, "ACL DRYRUN u get k") == b"+OK\r\n"
-    assert ask(client, "SELECT 2") == ask(client, "get k") == DENIED
-    log = ask(other, "ACL LOG")
+    assert call(other, "ACL DRYRUN u SELECT 2").endswith(denied + b"2\r\n")
+    assert call(other, "ACL DRYRUN u get k").endswith(denied + b"get\r\n")
+    call(other, "SELECT 1")
+    assert call(other, "ACL DRYRUN u get k") == b"+OK\r\n"
+    assert call(client, "SELECT 2") == call(client, "get k") == DENIED
+    log = call(other, "ACL LOG")
     assert log.count(b"$6\r\nreason\r\n$8\r\ndatabase\r\n") == 2
     assert b"$6\r\nobject\r\n$3\r\nget\r\n" in log and b"$6\r\nobject\r\n$1\r\n2\r\n" in log
 
 
 def test_the_database_rules_shown_for_a_user_create_an_equal_user(server, client):
-    ask(client, "ACL SETUSER a on db=3,1,1 (resetdbs +get) (alldbs) (db=0 ~x)")
-    ask(client, "ACL SETUSER b resetdbs")
+    call(client, "ACL SETUSER a on db=3,1,1 (resetdbs +get) (alldbs) (db=0 ~x)")
+    call(client, "ACL SETUSER b resetdbs")
     shown = server.engine.acl.describe()
     assert shown[0] == (
         b"user a on sanitize-payload resetchannels db=1,3 -@all (resetchannels resetdbs -@all +get) "
@@ -122,55 +119,55 @@ def test_the_database_rules_shown_for_a_user_create_an_equal_user(server, client
 def test_the_acl_gate_is_set_only_while_a_database_is_forbidden(server):
     client = client_with(server, "db=0")
     assert client.session.gates & GATE_ACL
-    ask(server.connect(), "ACL SETUSER u alldbs")
+    call(server.connect(), "ACL SETUSER u alldbs")
     assert client.session.gates == 0
-    ask(server.connect(), "ACL SETUSER u resetdbs")
-    assert ask(client, "GET a") == DENIED
-    ask(server.connect(), "ACL SETUSER u reset on nopass ~* &* +@all")
+    call(server.connect(), "ACL SETUSER u resetdbs")
+    assert call(client, "GET a") == DENIED
+    call(server.connect(), "ACL SETUSER u reset on nopass ~* &* +@all")
     assert client.session.gates == 0
 
 
 @pytest.mark.parametrize("rule", ["db=", "db=1,", "db=,", "db=x", "db=1x", "db=0x1", "db=0-3", "db"])
 def test_invalid_database_rules_are_refused(rule: str) -> None:
     refused = b"-ERR Error in ACL SETUSER modifier '%b': Syntax error\r\n" % rule.encode()
-    assert ask(MemoryServer().connect(), f"ACL SETUSER u {rule}") == refused
+    assert call(MemoryServer().connect(), f"ACL SETUSER u {rule}") == refused
 
 
 @pytest.mark.parametrize("rule", ["db=-1", "db=0,2147483648", "db=99999999999999999999"])
 def test_database_numbers_out_of_range_are_refused(rule: str) -> None:
     reason = b"The provided database ID is out of range"
     refused = b"-ERR Error in ACL SETUSER modifier '%b': %b\r\n" % (rule.encode(), reason)
-    assert ask(MemoryServer().connect(), f"ACL SETUSER u {rule}") == refused
+    assert call(MemoryServer().connect(), f"ACL SETUSER u {rule}") == refused
 
 
 def test_a_waiting_client_is_checked_again_when_it_is_served(server):
     client, other = client_with(server, "db=0"), server.connect()
-    ask(client, "BLPOP l 0")
-    ask(other, "ACL SETUSER u db=1")
-    assert ask(other, "RPUSH l v") == b":1\r\n"
+    call(client, "BLPOP l 0")
+    call(other, "ACL SETUSER u db=1")
+    assert call(other, "RPUSH l v") == b":1\r\n"
     assert client.received() == DENIED
-    assert ask(other, "LLEN l") == ask(other, "DEL l") == b":1\r\n"
-    ask(other, "ACL SETUSER u alldbs")
-    ask(client, "BLPOP l 0")
-    ask(other, "ACL SETUSER u -blpop")
-    assert ask(other, "RPUSH l v") == b":1\r\n"
+    assert call(other, "LLEN l") == call(other, "DEL l") == b":1\r\n"
+    call(other, "ACL SETUSER u alldbs")
+    call(client, "BLPOP l 0")
+    call(other, "ACL SETUSER u -blpop")
+    assert call(other, "RPUSH l v") == b":1\r\n"
     assert client.received() == b"-NOPERM User u has no permissions to run the 'blpop' command\r\n"
-    assert b"$5\r\nblpop\r\n" in ask(other, "ACL LOG")
-    ask(other, "DEL l")
-    ask(other, "ACL SETUSER u +blpop -debug")
-    ask(client, "BLPOP m l 0")
-    ask(other, "ACL SETUSER u resetkeys ~l")
-    ask(other, "RPUSH l v")
+    assert b"$5\r\nblpop\r\n" in call(other, "ACL LOG")
+    call(other, "DEL l")
+    call(other, "ACL SETUSER u +blpop -debug")
+    call(client, "BLPOP m l 0")
+    call(other, "ACL SETUSER u resetkeys ~l")
+    call(other, "RPUSH l v")
     assert client.received() == b"-NOPERM No permissions to access a key\r\n"
-    ask(other, "DEL l")
-    ask(client, "BLPOP l 0")
-    ask(other, "RPUSH l v")
+    call(other, "DEL l")
+    call(client, "BLPOP l 0")
+    call(other, "RPUSH l v")
     assert client.received() == b"*2\r\n$1\r\nl\r\n$1\r\nv\r\n"
 
 
 def test_sort_by_needs_a_selector_for_the_current_database() -> None:
     client = client_with(MemoryServer(), "resetkeys ~l db=0 (+sort ~* db=1)")
-    assert ask(client, "SORT l BY w_*").startswith(b"-ERR BY option of SORT denied due to insufficient")
+    assert call(client, "SORT l BY w_*").startswith(b"-ERR BY option of SORT denied due to insufficient")
 
 
 def test_databases_named_by_copy_and_move() -> None:
@@ -185,6 +182,6 @@ def test_databases_named_by_copy_and_move() -> None:
 
 def test_commands_about_slots_need_permission_for_their_databases() -> None:
     client = client_with(MemoryServer(), "db=1")
-    assert ask(client, "CLUSTER GETKEYSINSLOT 0 1") == ask(client, "CLUSTER COUNTKEYSINSLOT 0") == DENIED
-    ask(client, "SELECT 1")
-    assert ask(client, "TRIMSLOTS RANGES 1 0 0") == DENIED
+    assert call(client, "CLUSTER GETKEYSINSLOT 0 1") == call(client, "CLUSTER COUNTKEYSINSLOT 0") == DENIED
+    call(client, "SELECT 1")
+    assert call(client, "TRIMSLOTS RANGES 1 0 0") == DENIED

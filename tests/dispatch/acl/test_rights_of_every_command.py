@@ -112,6 +112,7 @@ class Restricted:
         return replies
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("rules", "database"), [("db=1 ~*", 0), ("db=1 ~*", 1), ("~*1", 0)])
 def test_no_call_reads_or_changes_what_its_user_may_not_use(rules: str, database: int) -> None:
     """A call is refused, or its reply is the same whether those keys exist or not, and none of them changes."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from config.building import config_with
 from miniredis.app.upkeep import Upkeep
-from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.replication.stream import take_over
@@ -14,9 +14,7 @@ from miniredis.testing.memory import MemoryClient, MemoryServer
 
 
 def server_with(limit: bytes) -> MemoryServer:
-    config = Config()
-    config.assign("maxmemory-clients", limit)
-    return MemoryServer(config)
+    return MemoryServer(config_with(maxmemory_clients=limit))
 
 
 def hold(client: MemoryClient, size: int) -> None:
@@ -48,10 +46,7 @@ def test_a_client_with_no_evict_is_not_evicted() -> None:
 
 
 def test_queued_commands_count_towards_a_limit_in_percent_of_maxmemory() -> None:
-    config = Config()
-    config.assign("maxmemory", b"1mb")
-    config.assign("maxmemory-clients", b"5%")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(maxmemory=b"1mb", maxmemory_clients=b"5%"))
     client = server.connect()
     client.call(b"MULTI")
     client.call(b"ECHO", b"x" * 60_000)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from miniredis.config.config import Config
+from config.building import config_with
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 
@@ -71,9 +71,7 @@ def test_a_read_of_an_expired_key_is_tracked(server):
 
 
 def test_evicted_keys_are_invalidated() -> None:
-    config = Config()
-    config.assign("maxmemory-policy", b"allkeys-random")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(maxmemory_policy=b"allkeys-random"))
     reader, writer = caching_client(server), server.connect()
     for number in range(10):
         writer.call(b"SET", b"k%d" % number, b"x" * 100)
@@ -129,9 +127,7 @@ def test_invalidations_are_sent_after_client_reply_off(server):
 
 
 def test_tracking_table_max_keys_bounds_the_table_of_readers() -> None:
-    config = Config()
-    config.assign("tracking-table-max-keys", b"10")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(tracking_table_max_keys=b"10"))
     reader, other = caching_client(server), caching_client(server)
     told = b""
     for number in range(50):
@@ -140,7 +136,7 @@ def test_tracking_table_max_keys_bounds_the_table_of_readers() -> None:
         assert server.engine.tracking.readers.size() <= 10
     server.engine.tracking._check()
     assert told.count(b"invalidate") >= 40
-    config.assign("tracking-table-max-keys", b"0")
+    server.engine.config.assign("tracking-table-max-keys", b"0")
     for number in range(50):
         reader.call(b"GET", b"k%d" % number)
     assert server.engine.tracking.readers.size() == 50

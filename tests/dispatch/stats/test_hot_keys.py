@@ -24,11 +24,6 @@ def size(*words: bytes) -> int:
     return len(encode_command(list(words)) + b"+OK\r\n")
 
 
-@pytest.fixture
-def server() -> MemoryServer:
-    return MemoryServer()
-
-
 def test_hot_keys_are_ranked_by_network_bytes(client: MemoryClient) -> None:
     assert client.call(b"HOTKEYS", b"GET") == b"$-1\r\n"
     assert client.call(b"HOTKEYS", b"START", b"METRICS", b"1", b"NET", b"COUNT", b"2") == b"+OK\r\n"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from config.building import config_with
 from miniredis.commands.declaration import Command
-from miniredis.config.config import Config
 from miniredis.dispatch.acl.secrets import REDACTED, without_secrets
 from miniredis.dispatch.stats.command_log import LARGE_REPLY, LARGE_REQUEST, shortened
 from miniredis.dispatch.stats.latency import (
@@ -24,9 +24,7 @@ from miniredis.testing.memory import MemoryClient, MemoryServer
 @pytest.fixture
 def slow() -> MemoryClient:
     """A client whose DEBUG SLEEP advances the server's clock."""
-    config = Config()
-    config.assign("enable-debug-command", b"yes")
-    server = MemoryServer(config)
+    server = MemoryServer(config_with(enable_debug_command=b"yes"))
     client = server.connect()
     client.call(b"CONFIG", b"SET", b"slowlog-log-slower-than", b"10000", b"latency-monitor-threshold", b"5")
     return client

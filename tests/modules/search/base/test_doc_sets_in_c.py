@@ -7,13 +7,10 @@ from random import Random
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.modules.search.base.doc_sets import distinct_in_python, mark_in_python, pick_bits_in_python
-from native_build import build_native
 
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory):
-    return build_native("doc_sets", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("doc_sets")
 
 
 @pytest.mark.parametrize("new_marks", [lambda: bytearray(100), lambda: array("I", [0] * 100)], ids=["bytes", "words"])

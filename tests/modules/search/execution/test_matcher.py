@@ -11,6 +11,8 @@ from types import ModuleType
 
 import pytest
 
+from budget import examples
+from compiler.fixtures import build_native_fixture
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS, stemmer_for
 from miniredis.modules.search.base.long_work import run_to_end
 from miniredis.modules.search.execution import matcher
@@ -30,7 +32,6 @@ from miniredis.modules.search.query.expansion import EVERY_KIND, expanded
 from miniredis.modules.search.query.parser import QueryParser
 from miniredis.modules.search.query.plain_text import PlainAnalysis
 from modules.inverted_index import index_in
-from native_build import build_native
 
 WORDS = [b"running", b"run", b"tree", b"trees", b"house", b"sea", b"stone"]
 CONDITIONS = [
@@ -47,11 +48,7 @@ SCHEMA = (
     b"SCHEMA t TEXT b TEXT WEIGHT 3 tag TAG SORTABLE n NUMERIC INDEXMISSING SORTABLE "
     b"v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
 )
-
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("postings", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("postings")
 
 
 @pytest.fixture
@@ -120,12 +117,12 @@ def test_the_matcher_has_the_matches_and_scores_of_iterators(scorer: Scorer, bot
     random = Random(scorer.value)
     index = filled(random)
     queries = list(CONDITIONS)
-    for _ in range(25):
+    for _ in range(examples(25)):
         parts = random.sample([f"({each})" for each in CONDITIONS if each != "*"], random.choice([2, 3]))
         queries.append(random.choice([" ", " ", "|"]).join(parts))
     for query in queries:
         both_ways(ranked, index, query, scorer, random.choice([0, 1, 10, 100, 5000]), random.random() < 0.2)
-    assert sum(matches_of(index, query, scorer).matcher() is not None for query in queries) > 45
+    assert sum(matches_of(index, query, scorer).matcher() is not None for query in queries) > 0.73 * len(queries)
 
 
 def test_windows_have_the_scores_of_iterators_for_rare_repeated_and_nested_words(both_ways: Callable) -> None:

@@ -105,7 +105,7 @@ def counted(monkeypatch: pytest.MonkeyPatch) -> Callable[[], int]:
     return taken
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.interpreted
 @pytest.mark.parametrize("name", QUERIES)
 def test_no_step_moves_far(monkeypatch: pytest.MonkeyPatch, index: SearchIndex, name: str) -> None:

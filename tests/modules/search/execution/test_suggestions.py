@@ -21,6 +21,7 @@ def best(suggestions: Suggestions, prefix: bytes, is_fuzzy: bool, most: int) -> 
     return [each for found in best_suggestions(suggestions, prefix, is_fuzzy, most) for each in found]
 
 
+@pytest.mark.medium
 def test_fuzzy_suggestions_begin_with_a_text_at_most_one_edit_away() -> None:
     random = Random(5)
 

@@ -57,6 +57,7 @@ def reduced(client: MemoryClient, reducers: Iterable[str], before: str = "") -> 
     return ask(client, *f"FT.AGGREGATE i * {before} GROUPBY 0 {words}".split())[1][1::2]
 
 
+@pytest.mark.medium
 def test_quantile_is_exact(table: tuple[MemoryClient, dict[str, list[float]]]) -> None:
     client, columns = table
     found = reduced(client, [f"QUANTILE 2 @{name} {share}" for name in columns for share in SHARES])
@@ -101,7 +102,7 @@ def test_t_digest_is_near_in_rank_and_nearer_at_the_ends(client: MemoryClient, n
         assert low / size - allowed <= share <= high / size + allowed, (share, found)
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("name", NUMBERS)
 def test_hyperloglog_is_within_three_standard_errors(client: MemoryClient, name: str, size: int) -> None:

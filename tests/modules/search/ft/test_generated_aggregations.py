@@ -11,8 +11,9 @@ import pytest
 
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import MapReply
-from miniredis.resp.reply_parser import ReplyParser
 from modules.searching_cluster import SearchingCluster
+
+from commands.replies import parsed
 
 NUMBERS = ["id", "price", "stock", "at"]
 TEXTS = ["name", "tag", "note"]
@@ -131,12 +132,6 @@ class Steps:
         return " ".join([f"GROUPBY {len(keys)}", *[f"@{key}" for key in keys], *parts])
 
 
-def parsed(data: bytes) -> object:
-    parser = ReplyParser()
-    parser.feed(data)
-    return parser.next()
-
-
 def pairs(row: object) -> list[tuple[bytes, str]]:
     """The order of the columns of LOAD * depends on the order of the documents."""
     flat = row.flat if isinstance(row, MapReply) else row
@@ -156,7 +151,7 @@ def result_of(ask, argv: list[bytes], is_ordered: bool) -> object:
     return reply.code()
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(int(os.environ.get("AGGREGATION_SEEDS", "6"))))
 def test_generated_aggregations_equal_those_of_a_single_server(shop: SearchingCluster, seed: int) -> None:
     random, with_rows = Random(seed), 0

@@ -12,9 +12,10 @@ import pytest
 
 from miniredis.modules.search.base.long_work import advance, run_to_end
 from miniredis.modules.search.ft import scheduler
-from miniredis.resp.reply_parser import ReplyParser
 from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
+
+from commands.replies import parsed
 
 QUERY = struct.pack("2f", 0, 0)
 
@@ -83,9 +84,7 @@ def replied(client: MemoryClient, options: str, query: str = "shoes") -> Reply:
 
 def parsed_reply(data: bytes) -> Reply:
     assert not data.startswith(b"-"), data
-    parser = ReplyParser()
-    parser.feed(data)
-    _, total, _, rows, _, warnings, *_ = parser.next()
+    _, total, _, rows, _, warnings, *_ = parsed(data)
     named = [dict(zip([name.decode() for name in row[::2]], row[1::2], strict=True)) for row in rows]
     return Reply(total, named, [warning.text.decode() for warning in warnings])
 
@@ -372,10 +371,8 @@ VECTOR_SCORES = {"L2": lambda d: 1 / (1 + d), "COSINE": lambda d: (1 + (1 - d)) 
 
 
 def searched(client: MemoryClient, query: str, options: str, vector: bytes) -> list[object]:
-    parser = ReplyParser()
     words = f"{options} DIALECT 2 PARAMS 2 q".encode().split()
-    parser.feed(client.call(b"FT.SEARCH", b"i", query.encode(), *words, vector))
-    return parser.next()[1:]
+    return parsed(client.call(b"FT.SEARCH", b"i", query.encode(), *words, vector))[1:]
 
 
 @pytest.mark.medium_after_first

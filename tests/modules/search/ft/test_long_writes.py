@@ -16,9 +16,9 @@ from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.indexing.indexer import FEW_KEYS, Entry
 from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.long_documents import LongDocument
-from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
+from stepping import send
 
 TEXT = b" ".join([b"word%d" % number for number in range(3000)])
 FOUND = b"*2\r\n:1\r\n$3\r\nd:1\r\n"
@@ -185,12 +185,6 @@ def test_a_command_waits_for_the_index_in_slices(
     assert behind.count(True) > 5
 
 
-def send_now(client: MemoryClient, *commands: list[bytes]) -> None:
-    """Run requests without the turns that follow them."""
-    client.session.decoder.feed(b"".join(map(encode_command, commands)))
-    client.proceed()
-
-
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("keys", [1, 1000])
 @pytest.mark.parametrize(
@@ -208,7 +202,7 @@ def test_a_command_does_not_wait_for_later_writes(served: Served, keys: int, com
     def write_one(_end_ns: int) -> float | None:
         key = b"d:%d" % (len(written) % keys)
         written.append(key)
-        send_now(writer, [b"HSET", key, b"t", TEXT + b" %d" % len(written) + (b" last" if key == b"d:0" else b"")])
+        send(writer, [b"HSET", key, b"t", TEXT + b" %d" % len(written) + (b" last" if key == b"d:0" else b"")])
         return None if served.client.session.waiting is None or len(written) == 60 else 0.0
 
     served.write_long(b"d:first")
@@ -247,10 +241,10 @@ def long_writes(form: str, count: int) -> list[list[bytes]]:
 @pytest.mark.parametrize("form", ["commands", "transactions", "scripts", "scripts without keys", "short requests"])
 def test_a_writer_of_long_documents_waits_for_the_index(served: Served, form: str) -> None:
     writer, engine = served.server.connect(), served.server.engine
-    send_now(writer, *long_writes(form, 40))
+    send(writer, *long_writes(form, 40))
     early = writer.received()
     assert early.count(b":1\r\n") < 20 and len(served.entry().changed_keys) < 20
-    send_now(served.client, [b"HSET", b"other", b"t", TEXT], [b"HLEN", b"d:1"], [b"SELECT", b"1"], [b"DEL", b"d:1"])
+    send(served.client, [b"HSET", b"other", b"t", TEXT], [b"HLEN", b"d:1"], [b"SELECT", b"1"], [b"DEL", b"d:1"])
     assert served.client.received() == b":1\r\n:1\r\n+OK\r\n:0\r\n"
     served.server.end_turn()
     assert (early + writer.received()).count(b":1\r\n") == 40
@@ -263,7 +257,7 @@ def test_a_writer_of_long_documents_waits_for_the_index(served: Served, form: st
 @pytest.mark.parametrize("command", ["FT.DROPINDEX i", "SWAPDB 0 1", "FLUSHALL", "CLIENT KILL TYPE normal"])
 def test_writers_do_not_wait_for_an_index_that_is_gone(served: Served, command: str) -> None:
     writer = served.server.connect()
-    send_now(writer, *long_writes("commands", 40))
+    send(writer, *long_writes("commands", 40))
     assert not call(served.client, command).startswith(b"-")
     assert (writer.received().count(b":1\r\n") == 40) == ("KILL" not in command)
     for _ in range(1000):
@@ -278,7 +272,7 @@ HUGE = TEXT * 10
 def crowd(served: Served, prefix: bytes = b"d:") -> MemoryClient:
     """A client whose third document waits, with its index."""
     writer = served.server.connect()
-    send_now(writer, *[[b"HSET", prefix + name, b"t", HUGE] for name in (b"a", b"b", b"c")])
+    send(writer, *[[b"HSET", prefix + name, b"t", HUGE] for name in (b"a", b"b", b"c")])
     assert writer.received() == b":1\r\n" * 2
     return writer
 
@@ -292,14 +286,14 @@ def test_huge_documents_wait_from_the_third_on(served: Served) -> None:
 
 def test_writes_that_add_little_work_do_not_wait(served: Served) -> None:
     crowd(served)
-    send_now(served.client, [b"HSET", b"d:new", b"n", b"1"], *[[b"HINCRBY", b"d:b", b"n", b"1"]] * 3)
+    send(served.client, [b"HSET", b"d:new", b"n", b"1"], *[[b"HINCRBY", b"d:b", b"n", b"1"]] * 3)
     assert served.client.received() == b":1\r\n:1\r\n:2\r\n:3\r\n"
 
 
 def test_long_requests_without_a_long_document_do_not_wait(served: Served) -> None:
     crowd(served)
     writes = [[b"HSET", b"d:%d" % number, b"t", bytes(500)] for number in range(60)]
-    send_now(served.client, [b"PUBLISH", b"news", TEXT], [b"MULTI"], *writes, [b"EXEC"])
+    send(served.client, [b"PUBLISH", b"news", TEXT], [b"MULTI"], *writes, [b"EXEC"])
     assert served.client.received().endswith(b":1\r\n" * 60)
 
 
@@ -307,7 +301,7 @@ def test_short_changes_of_many_long_documents_wait(served: Served) -> None:
     for write in long_writes("commands", 20):
         served.client.call(*write)
     served.entry().finish()
-    send_now(served.client, *[[b"HINCRBY", b"d:%d" % number, b"n", b"1"] for number in range(20)])
+    send(served.client, *[[b"HINCRBY", b"d:%d" % number, b"n", b"1"] for number in range(20)])
     assert served.client.received().count(b":1\r\n") < 15
 
 
@@ -318,7 +312,7 @@ def test_a_later_write_does_not_overtake_one_that_waits(served: Served, later: b
     crowd(served)
     crowd(served, b"e:")
     served.catalog.entries[b"j"].finish()
-    send_now(served.client, [b"HSET", b"e:c", b"t", later])
+    send(served.client, [b"HSET", b"e:c", b"t", later])
     served.server.end_turn()
     assert served.client.received() == b":0\r\n"
     assert later + b"\r\n" == call(served.client, "HGET e:c t").partition(b"\r\n")[2]
@@ -333,7 +327,7 @@ def test_the_first_search_after_a_reload_finds_all_long_documents(served: Served
     if command == "DEBUG RELOAD":
         served.catalog.restore([(entry.definition, []) for entry in served.catalog.entries.values()])
     else:
-        send_now(served.client, [b"SWAPDB", b"0", b"1"], [b"SWAPDB", b"0", b"1"])
+        send(served.client, [b"SWAPDB", b"0", b"1"], [b"SWAPDB", b"0", b"1"])
         served.client.received()
     assert served.client.call(b"FT.SEARCH", index, b"*", b"LIMIT", b"0", b"0") == b"*1\r\n:5\r\n"
 
@@ -341,7 +335,7 @@ def test_the_first_search_after_a_reload_finds_all_long_documents(served: Served
 def begin_to_wait(served: Served) -> None:
     served.write_long(text=HUGE)
     served.server.engine.scheduler.budget_ns = -1
-    send_now(served.client, [b"FT.SEARCH", b"i", b"word7", b"NOCONTENT", b"TIMEOUT", b"10"])
+    send(served.client, [b"FT.SEARCH", b"i", b"word7", b"NOCONTENT", b"TIMEOUT", b"10"])
     assert served.client.session.waiting is not None
 
 
@@ -357,7 +351,7 @@ def test_a_search_does_not_time_out_while_another_client_completes_the_index(ser
 @pytest.mark.parametrize("command", ["FT.DROPINDEX i", "FLUSHALL"])
 def test_a_search_that_waits_fails_if_its_index_is_dropped(served: Served, command: str) -> None:
     begin_to_wait(served)
-    send_now(served.server.connect(), command.encode().split())
+    send(served.server.connect(), command.encode().split())
     served.server.end_turn()
     assert b"no such index" in served.client.received()
 
@@ -370,6 +364,7 @@ def test_a_search_that_waits_is_told_of_a_reload(served: Served) -> None:
     assert served.client.received().startswith(b"-LOADING")
 
 
+@pytest.mark.medium
 def test_a_search_that_waits_uses_the_index_of_a_finished_reload(served: Served) -> None:
     begin_to_wait(served)
     served.catalog.restore([(served.entry().definition, [])])
@@ -383,7 +378,7 @@ def test_a_query_that_has_waited_misses_no_document_that_is_indexed_again(served
 
     def write_one(_end_ns: int) -> float | None:
         if not served.entry().is_behind():
-            send_now(writer, [b"HSET", b"d:1", b"t", b"word7 n%d" % writer.session.commands_run])
+            send(writer, [b"HSET", b"d:1", b"t", b"word7 n%d" % writer.session.commands_run])
         return None if served.client.session.waiting is None else 0.0
 
     begin_to_wait(served)
@@ -399,7 +394,7 @@ def stays_behind_until(served: Served, is_done: Callable[[], bool]) -> bool:
     for number in range(600):
         while len(entry.changed_keys) < 3:
             count = writer.session.commands_run
-            send_now(writer, [b"HSET", b"d:long%d" % (count % 10), b"t", b"word7".ljust(100) * 300 + b"%d" % count])
+            send(writer, [b"HSET", b"d:long%d" % (count % 10), b"t", b"word7".ljust(100) * 300 + b"%d" % count])
         served.catalog.indexer._fill_on(0)
         assert entry.is_behind()
         if number and is_done():
@@ -414,7 +409,7 @@ def test_a_scan_ends_while_long_documents_keep_arriving(served: Served, command:
     for number in range(40):
         call(served.client, f"HSET d:{number} t short")
     if command:
-        send_now(served.client, command.encode().split())
+        send(served.client, command.encode().split())
     else:
         served.catalog.replaced()
     entry = served.catalog.entries[index]

@@ -29,7 +29,7 @@ ORIGIN = [b"PARAMS", b"2", b"v", struct.pack("f", 0)]
 class Shop:
     """A server in which each step of a query is a slice, and a model of its documents."""
 
-    def __init__(self, prefix="PREFIX 1 d:"):
+    def __init__(self, prefix="PREFIX 1 d:", count=COUNT):
         self.server, self.client = serving()
         self.engine = self.server.engine
         ask(self.client, f"FT.CREATE i {prefix} {SCHEMA}")
@@ -37,7 +37,7 @@ class Shop:
         self.entry = self.catalog.entries[b"i"]
         #: key -> (access, n, views)
         self.model = {}
-        for number in range(COUNT):
+        for number in range(count):
             words = f"HSET d:{number} access public n {number} s {number} views 0 t lamp v".encode().split()
             self.client.call(*words, struct.pack("f", number))
             self.model[f"d:{number}"] = ("public", number, 0)
@@ -363,7 +363,21 @@ def test_a_get_passes_many_short_searches_and_these_keep_their_order(shop):
     assert not shop.engine.admission.gates & SLICED_READS
 
 
+@pytest.mark.parametrize("fields", ["n word", "n 1 hidden 1"])
+def test_ft_get_hides_what_an_incomplete_index_will_not_take(shop, fields):
+    ask(shop.client, f"HSET d:refused {fields}")
+    commands = "MULTI", "FT.CREATE j FILTER !exists(@hidden) SCHEMA n NUMERIC", "FT.MGET j d:refused d:1", "EXEC"
+    _, [refused, taken] = [ask(shop.client, each) for each in commands][-1]
+    assert shop.catalog.entries[b"j"].is_scanning()
+    assert refused is None and taken
+
+
 # -- reads of one key
+
+
+@pytest.fixture
+def empty():
+    return Shop(count=0)
 
 
 @pytest.mark.medium_after_first
@@ -376,102 +390,93 @@ def test_a_get_passes_many_short_searches_and_these_keep_their_order(shop):
     ],
     ids=["VSIM", "FT.SUGGET"],
 )
-def test_a_long_read_of_one_key_sees_one_moment(shop, monkeypatch, add, query, changes, can_wait):
+def test_a_long_read_of_one_key_sees_one_moment(empty, monkeypatch, add, query, changes, can_wait):
     monkeypatch.setattr(vector_search, "DISTANCES_PER_SLICE", 8)
-    shop.start(*[add.format(number) for number in range(1, 100)])
-    before = ask(shop.client, query)
-    reader = shop.start(query)
-    writer = shop.start(*[each if can_wait else UNDECLARED + each.encode().split() for each in changes])
+    empty.start(*[add.format(number) for number in range(1, 100)])
+    before = ask(empty.client, query)
+    reader = empty.start(query)
+    writer = empty.start(*[each if can_wait else UNDECLARED + each.encode().split() for each in changes])
     assert writer.session.is_done() != can_wait
-    reply = shop.finish(reader)
-    shop.server.end_turn()
-    after = ask(shop.client, query)
+    reply = empty.finish(reader)
+    empty.server.end_turn()
+    after = ask(empty.client, query)
     assert before != after and reply == (before if can_wait else after)
-    assert not shop.engine.delivery.write_listeners
+    assert not empty.engine.delivery.write_listeners
 
 
 @pytest.fixture
-def suggest(shop):
+def suggest(empty):
     """A long read of the key `k`."""
-    shop.start(*[f"FT.SUGADD k e{number} {number}" for number in range(1, 100)])
+    empty.start(*[f"FT.SUGADD k e{number} {number}" for number in range(1, 100)])
     return "FT.SUGGET k e FUZZY MAX 1"
 
 
-def test_a_read_that_begins_again_tracks_its_key_again(shop, suggest):
-    reader = shop.start("HELLO 3", "CLIENT TRACKING on", suggest)
-    shop.start([*UNDECLARED, b"FT.SUGDEL", b"k", b"e99"])
-    while step(shop.server):
+def test_a_read_that_begins_again_tracks_its_key_again(empty, suggest):
+    reader = empty.start("HELLO 3", "CLIENT TRACKING on", suggest)
+    empty.start([*UNDECLARED, b"FT.SUGDEL", b"k", b"e99"])
+    while step(empty.server):
         pass
     assert b"e98" in reader.received()
-    shop.start("DEL k")
-    shop.server.end_turn()
+    empty.start("DEL k")
+    empty.server.end_turn()
     assert b"invalidate" in reader.received()
 
 
 @pytest.mark.interpreted
-def test_a_read_is_redirected_if_its_key_moves_to_another_node(shop, suggest):
+def test_a_read_is_redirected_if_its_key_moves_to_another_node(empty, suggest):
     def redirect(*request):
         raise ReplyError(b"ASK 7629 127.0.0.1:7001")
 
-    reader = shop.start(suggest)
-    shop.start([*UNDECLARED, b"DEL", b"k"])
-    shop.engine.admission.gates |= GATE_CLUSTER
-    shop.engine.admission.slot_rule = SimpleNamespace(apply=redirect)
-    while step(shop.server):
+    reader = empty.start(suggest)
+    empty.start([*UNDECLARED, b"DEL", b"k"])
+    empty.engine.admission.gates |= GATE_CLUSTER
+    empty.engine.admission.slot_rule = SimpleNamespace(apply=redirect)
+    while step(empty.server):
         pass
     assert reader.received() == b"-ASK 7629 127.0.0.1:7001\r\n"
 
 
-def test_a_read_of_one_key_does_not_delay_active_expiry(shop, suggest):
-    shop.begin(suggest)
-    assert not shop.engine.reads.defers_expiry(pytest.fail)
+def test_a_read_of_one_key_does_not_delay_active_expiry(empty, suggest):
+    empty.begin(suggest)
+    assert not empty.engine.reads.defers_expiry(pytest.fail)
 
 
 @pytest.mark.interpreted
-def test_a_defect_in_a_later_slice_fails_the_read_and_frees_its_writers(shop, suggest, monkeypatch):
-    reader, writer = shop.begin(suggest), shop.start("DEL k")
-    monkeypatch.setattr(shop.engine.reads.locks[0], "_advance", None)
-    assert shop.finish(writer) == 1
-    shop.server.end_turn()
+def test_a_defect_in_a_later_slice_fails_the_read_and_frees_its_writers(empty, suggest, monkeypatch):
+    reader, writer = empty.begin(suggest), empty.start("DEL k")
+    monkeypatch.setattr(empty.engine.reads.locks[0], "_advance", None)
+    assert empty.finish(writer) == 1
+    empty.server.end_turn()
     assert b"internal error" in reader.received()
-    assert any("a search failed" in text for _, text in shop.server.logged)
+    assert any("a search failed" in text for _, text in empty.server.logged)
 
 
-def test_after_one_undeclared_change_scripts_wait_for_a_read_too(shop, suggest):
-    reader = shop.start(suggest)
-    assert replies(shop.start([*UNDECLARED, b"FT.SUGDEL", b"k", b"e99"])) == [1]
-    step(shop.server)
-    writer = shop.start([*UNDECLARED, b"FT.SUGDEL", b"k", b"e98"])
+def test_after_one_undeclared_change_scripts_wait_for_a_read_too(empty, suggest):
+    reader = empty.start(suggest)
+    assert replies(empty.start([*UNDECLARED, b"FT.SUGDEL", b"k", b"e99"])) == [1]
+    step(empty.server)
+    writer = empty.start([*UNDECLARED, b"FT.SUGDEL", b"k", b"e98"])
     assert replies(writer) == []
-    assert (shop.finish(reader), shop.finish(writer)) == ([b"e98"], 1)
+    assert (empty.finish(reader), empty.finish(writer)) == ([b"e98"], 1)
 
 
-def test_a_read_that_begins_again_on_another_type_counts_as_failed(shop, suggest):
-    reader = shop.start(suggest)
-    shop.start([*UNDECLARED, b"SET", b"k", b"text"])
-    assert shop.finish(reader).code() == b"WRONGTYPE"
-    assert re.search(rb"cmdstat_ft.sugget:.*failed_calls=1", ask(shop.client, "INFO commandstats"), re.IGNORECASE)
+def test_a_read_that_begins_again_on_another_type_counts_as_failed(empty, suggest):
+    reader = empty.start(suggest)
+    empty.start([*UNDECLARED, b"SET", b"k", b"text"])
+    assert empty.finish(reader).code() == b"WRONGTYPE"
+    assert re.search(rb"cmdstat_ft.sugget:.*failed_calls=1", ask(empty.client, "INFO commandstats"), re.IGNORECASE)
 
 
-def test_a_write_to_two_keys_waits_for_the_reads_of_both(shop, suggest):
-    ask(shop.client, "COPY k l")
-    readers = [shop.start(suggest), shop.start(suggest.replace(" k ", " l "))]
-    assert shop.finish(shop.start("DEL k l")) == 2
-    assert [shop.finish(reader) for reader in readers] == [[b"e99"]] * 2
+def test_a_write_to_two_keys_waits_for_the_reads_of_both(empty, suggest):
+    ask(empty.client, "COPY k l")
+    readers = [empty.start(suggest), empty.start(suggest.replace(" k ", " l "))]
+    assert empty.finish(empty.start("DEL k l")) == 2
+    assert [empty.finish(reader) for reader in readers] == [[b"e99"]] * 2
 
 
-def test_a_reader_that_is_killed_holds_up_no_writer(shop, suggest):
-    reader, writer = shop.start(suggest), shop.start("DEL k")
-    shop.start(f"CLIENT KILL ID {reader.session.id}")
+def test_a_reader_that_is_killed_holds_up_no_writer(empty, suggest):
+    reader, writer = empty.start(suggest), empty.start("DEL k")
+    empty.start(f"CLIENT KILL ID {reader.session.id}")
     for _ in range(5):
-        step(shop.server)
+        step(empty.server)
     assert replies(writer) == [1]
-
-
-@pytest.mark.parametrize("fields", ["n word", "n 1 hidden 1"])
-def test_ft_get_hides_what_an_incomplete_index_will_not_take(shop, fields):
-    ask(shop.client, f"HSET d:refused {fields}")
-    commands = "MULTI", "FT.CREATE j FILTER !exists(@hidden) SCHEMA n NUMERIC", "FT.MGET j d:refused d:1", "EXEC"
-    _, [refused, taken] = [ask(shop.client, each) for each in commands][-1]
-    assert shop.catalog.entries[b"j"].is_scanning()
-    assert refused is None and taken

@@ -18,6 +18,7 @@ from typing import Any
 import hiredis
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS
 from miniredis.modules.search.base import ast
 from miniredis.modules.search.execution.scoring import Scorer
@@ -29,7 +30,6 @@ from miniredis.modules.search.query.parser import parse_query
 from miniredis.testing.memory import MemoryClient
 from modules.inverted_index import index_in
 from modules.servers import serving
-from native_build import build_native
 
 SCHEMA = (
     "SCHEMA title TEXT body TEXT tag TAG n NUMERIC SORTABLE extra NUMERIC INDEXMISSING place GEO shape GEOSHAPE FLAT"
@@ -279,9 +279,7 @@ def assert_right(queries: list[Query], native: Any, share: int) -> None:
         assert in_python == in_c, query.text
 
 
-@pytest.fixture(scope="module")
-def native(tmp_path_factory: pytest.TempPathFactory) -> Any:
-    return build_native("postings", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("postings")
 
 
 def test_every_class_of_the_query_tree_has_an_example() -> None:

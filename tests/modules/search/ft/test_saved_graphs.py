@@ -172,7 +172,7 @@ DAMAGE: dict[str, Callable[[bytes], bytes | None]] = {
 }
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("damage", DAMAGE)
 def test_a_bad_file_is_replaced(tmp_path: Path, damage: str) -> None:
     database = Database(tmp_path)

@@ -167,7 +167,7 @@ def test_a_start_indexes_nothing_and_an_unchanged_index_is_not_written_again(
     assert database.disk.identity(str(database.file)) == written
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(4))
 def test_replies_after_loading_an_old_file_are_those_after_rebuilding(tmp_path: Path, seed: int) -> None:
     database = Database(tmp_path, seed, on_json=seed % 2 == 1, appendonly="yes" if seed < 2 else "no")
@@ -238,7 +238,7 @@ def test_documents_that_were_analysed_in_another_way_are_indexed_again(change, d
     assert database.restart() == COUNT
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize(("options", "indexed"), [("STOPWORDS 1 red", COUNT), ("NOFREQS", COUNT), ("FILTER @id>9", 0)])
 def test_the_file_of_another_definition_changes_no_reply(options, indexed, database):
     database.run("SAVE")

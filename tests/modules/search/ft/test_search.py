@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable
 
 import pytest
 
@@ -20,8 +19,6 @@ from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call, serving
 
 from commands.witness import Recorded, attach_log
-
-Ask = Callable[[str], list[bytes]]
 
 
 @pytest.fixture
@@ -348,7 +345,7 @@ def test_damaged_index_definitions_are_refused(served: tuple[MemoryServer, Memor
         aux.load(1000, items)
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("resp", [2, 3])
 def test_a_long_search_reply_is_sent_in_pieces(server, client, resp):
     for number in range(1200):

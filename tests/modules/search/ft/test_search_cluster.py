@@ -10,13 +10,14 @@ from struct import pack
 
 import pytest
 
+from budget import nightly_except
 from miniredis.modules.search.ft.coordinator.convergence import convergence_of
 from miniredis.modules.search.ft.index_access import catalog_of
-from miniredis.resp.reply_parser import ReplyParser
 from miniredis.testing.faults import DELAY, ERROR, FaultRule
 from modules.searching_cluster import SearchingCluster
 from modules.servers import call
 
+from commands.replies import parsed
 from commands.witness import Recorded, attach_log
 
 
@@ -154,9 +155,7 @@ def test_results_of_other_shards_are_returned_if_one_is_down(searching: Searchin
 
 def rows_of(reply: bytes) -> tuple[bytes, list[tuple[bytes, ...]]]:
     """The total of an aggregation and its rows, sorted so that their order does not matter."""
-    parser = ReplyParser()
-    parser.feed(reply)
-    parts = parser.next()
+    parts = parsed(reply)
     assert isinstance(parts, list), parts
     total, *rows = parts
     return b"%d" % total, sorted([tuple(str(part).encode() for part in row) for row in rows])
@@ -312,6 +311,7 @@ def test_an_idle_cursor_is_deleted_on_all_shards() -> None:
     assert cursors() == [0, 0, 0]
 
 
+@pytest.mark.medium
 def test_results_of_other_shards_are_returned_if_one_times_out(searching: SearchingCluster) -> None:
     search = b"FT.SEARCH i * NOCONTENT LIMIT 0 100 TIMEOUT 100".split()
     grouping = b"FT.AGGREGATE i * GROUPBY 0 REDUCE COUNT 0 AS c TIMEOUT 100".split()
@@ -481,7 +481,7 @@ def random_steps(random: Random) -> str:
     return " ".join(steps)
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", nightly_except(range(40), *range(15)))
 def test_random_aggregations_equal_those_of_a_single_server(searching: SearchingCluster, seed: int) -> None:
     random = Random(seed)
     query = random.choice([b"*", b"@tag:{a1|a2}", b"@n:[5 45]", b"w1|w2|w3", b"-@tag:{a0}"])

@@ -9,10 +9,11 @@ import pytest
 
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.index.search_index import MAX_DROPPED_TERMS
-from miniredis.resp.reply_parser import ReplyParser
 from miniredis.testing.memory import MemoryClient
 from modules.search.ft.test_search_values import lines
 from modules.servers import call, serving
+
+from commands.replies import parsed
 
 WORDS = [b"sea", b"ship", b"ships", b"storm", b"queen", b"light", *[b"rare%d" % number for number in range(20)]]
 SCHEMA = "SCHEMA t TEXT g TAG n NUMERIC p GEO v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
@@ -33,14 +34,12 @@ QUERIES = [
 
 def scores(client: MemoryClient, query: bytes, scorer: bytes) -> dict[bytes, float]:
     options = b"WITHSCORES NOCONTENT LIMIT 0 100 DIALECT 2 PARAMS 2 q".split()
-    parser = ReplyParser()
-    parser.feed(client.call(b"FT.SEARCH", b"i", query, b"SCORER", scorer, *options, struct.pack("f", 0.5)))
-    reply = parser.next()
+    reply = parsed(client.call(b"FT.SEARCH", b"i", query, b"SCORER", scorer, *options, struct.pack("f", 0.5)))
     assert isinstance(reply, list)
     return {key: float(score) for key, score in zip(reply[1::2], reply[2::2], strict=True)}
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(4))
 def test_scores_after_updates_and_deletions_equal_those_of_a_new_index(seed: int) -> None:
     random = Random(seed)

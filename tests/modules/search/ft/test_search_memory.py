@@ -50,7 +50,7 @@ def run(client: MemoryClient, commands: str, numbers: range = range(1)) -> None:
             assert not call(client, command).startswith(b"-"), command
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("name", STRUCTURES)
 def test_a_structure_counts_with_about_its_size(server, client, name):
     first, each, undo = STRUCTURES[name]
@@ -96,6 +96,7 @@ def test_eviction_keeps_documents_and_their_index_within_maxmemory(server, clien
     assert limit - 5000 < server.engine.memory.counted() <= limit
 
 
+@pytest.mark.medium
 def test_updates_of_one_document_leave_no_vectors_or_pages_behind(client):
     run(client, f"FT.CREATE i SCHEMA v VECTOR HNSW {VECTOR}|HSET d v {0:064}")
     catalog = catalog_of(client.session.context)

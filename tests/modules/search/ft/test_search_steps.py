@@ -96,11 +96,12 @@ def lines_of_steps(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     found = [0]
     before = sys.gettrace()
 
+    def count(frame: FrameType, event: str, argument: Any) -> None:
+        if event == "line":
+            found[-1] += 1
+
     def trace(frame: FrameType, event: str, argument: Any) -> Callable[..., Any] | None:
-        if "/resp/" in frame.f_code.co_filename:
-            return None  # receiving the request is no part of the query
-        found[-1] += event == "line"
-        return trace
+        return None if "/resp/" in frame.f_code.co_filename else count  # receiving the request is no part of the query
 
     def run(running: scheduler.RunningQuery, end_ns: int) -> bool:
         more = True

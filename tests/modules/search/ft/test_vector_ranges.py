@@ -7,9 +7,10 @@ from struct import pack
 
 import pytest
 
-from miniredis.resp.reply_parser import ReplyParser
 from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
+
+from commands.replies import parsed
 
 #: The documents 0 to 2, and 2 to 4; their distances are called `a` and `b`.
 LOW = "(@v:[VECTOR_RANGE 4 $low]=>{$yield_distance_as: a})"
@@ -28,9 +29,7 @@ def client() -> MemoryClient:
 
 
 def ask(client: MemoryClient, verb: str, query: str, options: str) -> list[object]:
-    parser = ReplyParser()
-    parser.feed(client.call(*verb.encode().split(), query.encode(), *options.encode().split(), *PARAMETERS))
-    return parser.next()
+    return parsed(client.call(*verb.encode().split(), query.encode(), *options.encode().split(), *PARAMETERS))
 
 
 def summary(rows: list[list[bytes]]) -> str:

@@ -7,11 +7,11 @@ from types import ModuleType
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.modules.search.analysis.word_parts import has_breaks
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.search_index import SearchIndex
 from modules.inverted_index import content, index_in
-from native_build import build_native
 
 PIECES = [
     *(b"running", b"run", b"Trees", b"the", b"THE", b"+run", b"\\+run", b"a_b", "Häuser".encode(), "İSTANBUL".encode()),
@@ -24,11 +24,7 @@ SCHEMAS = [
     b"MAXTEXTFIELDS SCHEMA a TEXT %b b TEXT c TEXT d TEXT" % MANY_FIELDS,
     b"SCHEMA a TEXT b TEXT PHONETIC dm:en c TEXT d TEXT",
 ]
-
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("postings", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("postings")
 
 
 def any_text(random: Random) -> bytes:

@@ -6,6 +6,7 @@ from random import Random
 
 import pytest
 
+from budget import nightly_except
 from miniredis.modules.search.analysis.tokenizer import split_words
 from miniredis.modules.search.base.long_work import run_to_end
 from miniredis.modules.search.index import long_documents
@@ -62,7 +63,7 @@ def test_the_lines_of_a_text_without_blanks_are_read_in_steps() -> None:
 
 @pytest.mark.medium_after_first
 @pytest.mark.interpreted
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", nightly_except(range(20), *range(6)))
 def test_steps_give_the_same_index(seed: int) -> None:
     random = Random(seed)
     definition = parse_definition(b"i", SCHEMA.split())
@@ -102,7 +103,7 @@ def test_the_old_version_stays_until_the_last_step() -> None:
 
 
 @pytest.mark.interpreted
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", nightly_except(range(20), *range(6)))
 def test_a_divided_text_has_the_same_words(seed: int) -> None:
     text = any_text(Random(seed))
     words: list[bytes] = []

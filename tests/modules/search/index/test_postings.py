@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.index.lexicon import FREED_AT_ONCE, Lexicon, LexiconInPython, discard
@@ -19,12 +20,8 @@ from miniredis.modules.search.index.postings import (
     matching_numbers,
     positions_of,
 )
-from native_build import build_native
 
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory):
-    return build_native("postings", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("postings")
 
 
 class Cases:

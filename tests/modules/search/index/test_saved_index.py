@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.modules.search.base.long_work import advance, run_to_end
 from miniredis.modules.search.index import saved_index
 from miniredis.modules.search.index.cleaning import start_cleaning
@@ -17,14 +18,9 @@ from miniredis.modules.search.index.postings import PostingReader
 from miniredis.modules.search.index.saved_index import IndexReader, records_of
 from miniredis.modules.search.index.search_index import SearchIndex
 from modules.inverted_index import content, index_in
-from native_build import build_native
 
 DEFINITION = parse_definition(b"i", b"SCHEMA t TEXT NOSTEM g TAG SORTABLE INDEXMISSING n NUMERIC SORTABLE".split())
-
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory):
-    return build_native("postings", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("postings")
 
 
 @pytest.fixture(autouse=True, params=["C", "Python"])

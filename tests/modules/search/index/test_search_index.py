@@ -31,7 +31,7 @@ def found(index: SearchIndex, query: bytes, options: Options | None = None) -> l
     return keys
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(3))
 def test_queries_find_the_current_documents(seed: int) -> None:
     random = Random(seed)
@@ -118,7 +118,7 @@ def test_a_document_that_is_written_during_a_search_is_found_once(query: bytes) 
     assert keys == [b"one", b"two", b"three"]
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("query", [b"-x", b"x -@t:x", b"~y -x", b"@u:x", b"-(x | y)", b"y | -x", b"x @u:x", b"rare"])
 def test_a_profiled_query_finds_the_same_documents(query: bytes) -> None:
     index = SearchIndex(parse_definition(b"i", b"SCHEMA t TEXT u TEXT".split()))

@@ -7,15 +7,12 @@ from types import ModuleType
 
 import pytest
 
+from compiler.fixtures import build_native_fixture
 from miniredis.modules.search.index import fuzzy
 from miniredis.modules.search.index.fuzzy import alike
 from miniredis.modules.search.index.term_dictionary import TermDictionary, containing_in_python, is_alike
-from native_build import build_native
 
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("terms", tmp_path_factory.mktemp("native"))
+native = build_native_fixture("terms")
 
 
 def made_up(random: Random, letters: str, count: int) -> list[bytes]:
