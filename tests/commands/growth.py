@@ -76,12 +76,12 @@ def filled(size: int) -> MemoryClient:
     return client
 
 
-def repeating(client: MemoryClient, size: int, commands: str) -> Callable[[], None]:
+def repeating(client: MemoryClient, size: int, commands: str, repeats: int = REPEATS) -> Callable[[], None]:
     """A function that sends an entry of COMMANDS to the collections that `filled(size)` has made."""
     steps = count(10 * size)
 
     def run() -> None:
-        for _ in range(REPEATS):
+        for _ in range(repeats):
             text = commands.format(middle=size // 2, after=size // 2 + 9, less=size - 1, step=next(steps))
             for command in text.encode().split(b";"):
                 assert not client.call(*command.split()).startswith(b"-")

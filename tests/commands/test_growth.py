@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.interpreted, pytest.mark.slow]
 
 @pytest.fixture(scope="module", params=nightly_except([15, 60], 15))
 def factor(request: pytest.FixtureRequest) -> int:
-    """By which the large collections are larger."""
+    """By which the large collections are larger, and how often a command is repeated."""
     return request.param
 
 
@@ -38,7 +38,8 @@ def assert_little_growth(factor: int, large: Callable[[], None], small: Callable
 
 @pytest.mark.parametrize("commands", COMMANDS)
 def test_the_work_of_a_command_does_not_grow_with_the_collection(factor, clients, commands: str) -> None:
-    assert_little_growth(factor, *[repeating(client, size, commands) for size, client in clients.items()])
+    large, small = (repeating(client, size, commands, repeats=factor) for size, client in clients.items())
+    assert_little_growth(factor, large, small)
 
 
 @pytest.mark.parametrize("key", ["k", "other:{}"])

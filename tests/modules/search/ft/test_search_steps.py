@@ -212,7 +212,7 @@ def test_a_long_query_is_freed_in_steps(client: MemoryClient, monkeypatch: pytes
         more = True
         while more:
             before = sys.getallocatedblocks()
-            more = advance(steps)
+            more = all(advance(steps) for _ in range(8))  # counting the blocks takes far longer than a step
             freed.append(before - sys.getallocatedblocks())
             yield
 
