@@ -103,7 +103,11 @@ def compare_sequence(peer: Peer, group: str, commands: list[Words], low: bool, r
         sequence += [[b"HGETALL", key] for key in KEYS]
     elif peer.name != VALKEY or group not in OWN_DIGESTS:
         sequence += [[b"DEBUG", b"DIGEST-VALUE", *KEYS], [b"DEBUG", b"DIGEST"]]
-    peer.compare(sequence, resp=resp, normalise=NORMALISERS | (FOR_VALKEY if peer.name == VALKEY else {}))
+    normalise = NORMALISERS | (FOR_VALKEY if peer.name == VALKEY else {})
+    if low and group == "set" and any(command[0].endswith(b"STORE") for command in commands):
+        # A real server stores a listpack or a hashtable, by the random order in which it meets integers and texts.
+        normalise[b"OBJECT"] = lambda reply: reply.replace(b"9\r\nhashtable", b"8\r\nlistpack")
+    peer.compare(sequence, resp=resp, normalise=normalise)
 
 
 @pytest.mark.timeout(7200)
