@@ -96,11 +96,12 @@ def lines_of_steps(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     found = [0]
     before = sys.gettrace()
 
+    def count(frame: FrameType, event: str, argument: Any) -> None:
+        if event == "line":
+            found[-1] += 1
+
     def trace(frame: FrameType, event: str, argument: Any) -> Callable[..., Any] | None:
-        if "/resp/" in frame.f_code.co_filename:
-            return None  # receiving the request is no part of the query
-        found[-1] += event == "line"
-        return trace
+        return None if "/resp/" in frame.f_code.co_filename else count  # receiving the request is no part of the query
 
     def run(running: scheduler.RunningQuery, end_ns: int) -> bool:
         more = True
@@ -211,7 +212,7 @@ def test_a_long_query_is_freed_in_steps(client: MemoryClient, monkeypatch: pytes
         more = True
         while more:
             before = sys.getallocatedblocks()
-            more = advance(steps)
+            more = all(advance(steps) for _ in range(8))  # counting the blocks takes far longer than a step
             freed.append(before - sys.getallocatedblocks())
             yield
 
