@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 import miniredis
+from embedded.processes import run_python
 
 #: Each of these costs memory and time at every start.
 UNUSED = (
@@ -108,6 +109,7 @@ def list_modules():
 UNUSED_IN_A_FOLDER = ("redis", "miniredis.modules.bloom", "miniredis.modules.json", "miniredis.modules.timeseries")
 
 
+@pytest.mark.medium
 def test_the_server_of_a_folder_does_not_import_what_it_does_not_need(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -227,11 +229,4 @@ assert "no_such_module" not in sys.modules
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("name", USES)
 def test_delayed_modules_work_when_they_are_used(tmp_path: Path, name: str) -> None:
-    done = subprocess.run(
-        [sys.executable, "-c", PREPARE + USES[name], str(tmp_path)],
-        capture_output=True,
-        text=True,
-        check=False,
-        env=ENVIRONMENT,
-    )
-    assert done.returncode == 0, done.stderr
+    run_python("-c", PREPARE + USES[name], tmp_path)

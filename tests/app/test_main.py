@@ -9,18 +9,16 @@ import socket
 import ssl
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 
+from embedded.processes import ENVIRONMENT, RUN_SERVER, RUN_TWISTD, eventually, run_python
 from miniredis.app.programs.gencert import CertificateOptions, make_all
 
 from oracle.servers import ServerProcess, die_with_parent, free_port
 
-ROOT = Path(__file__).resolve().parents[2]
-SCRIPT = [sys.executable, "-c", "from miniredis.app.main import server; server()"]
-ENVIRONMENT = os.environ | {"PYTHONPATH": str(ROOT)}
+SCRIPT = [sys.executable, "-c", RUN_SERVER]
 WORDS = ["--port", "{port}", "--bind", "127.0.0.1", "--save", "", "--dir", "{dir}"]
 
 
@@ -41,10 +39,7 @@ def serve():
 
 def wait_for(path: Path, text: str) -> str:
     """Wait until the file contains `text` and return its content; another process writes it."""
-    deadline = time.monotonic() + 20
-    while not path.exists() or text not in path.read_text():
-        assert time.monotonic() < deadline, path.read_text() if path.exists() else path
-        time.sleep(0.005)
+    eventually(lambda: path.exists() and text in path.read_text())
     return path.read_text()
 
 
@@ -77,8 +72,7 @@ def test_the_server_imports_no_module_before_it_is_ready(serve) -> None:
 
 
 def test_the_help_of_the_package_names_the_short_command() -> None:
-    command = [sys.executable, "-m", "miniredis", "--help"]
-    shown = subprocess.run(command, env=ENVIRONMENT, capture_output=True, text=True, check=True).stdout
+    shown = run_python("-m", "miniredis", "--help")
     assert shown.startswith("Usage: miniredis [/path/to/redis.conf] [--directive word ...]")
 
 
@@ -96,15 +90,13 @@ def test_sigusr1_reopens_a_rotated_log(serve) -> None:
 
 @pytest.mark.medium
 def test_twistd_exits_with_status_0_after_sigterm(serve) -> None:
-    plugins = str(ROOT / "twisted" / "plugins")
-    code = f"import twisted.plugins as p; p.__path__.append({plugins!r}); from twisted.scripts.twistd import run; run()"
-    command = [sys.executable, "-c", code, "-n", "--pidfile=", "miniredis", *WORDS]
-    server = serve(command)
+    server = serve([sys.executable, "-c", RUN_TWISTD, "-n", "--pidfile=", "miniredis", *WORDS])
     assert server.stop() == 0
     assert server.output.splitlines()[0].startswith(f"{server.process.pid}:M ")
     assert "bye bye" in server.output
 
 
+@pytest.mark.medium
 def test_daemonize_runs_the_server_in_the_background(tmp_path: Path) -> None:
     words = ["--port", "0", "--unixsocket", "s", "--dir", str(tmp_path), "--logfile", "log", "--daemonize", "yes"]
     command = [*SCRIPT, *words, "--pidfile", "pid"]
@@ -130,7 +122,7 @@ def ended(*words: str, folder: Path, script: list[str] = SCRIPT) -> subprocess.C
     return subprocess.run(command, env=ENVIRONMENT, timeout=30, capture_output=True, text=True, cwd=folder)
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("path", "reason"), [("no/such/s", "No such file or directory"), ("s" * 200, "AF_UNIX path too long")]
 )
@@ -175,7 +167,7 @@ def test_a_listen_endpoint_with_twisted_tls_is_served(serve, tmp_path: Path) -> 
 @pytest.mark.medium
 def test_the_soft_limit_of_open_files_is_raised_for_maxclients(serve) -> None:
     limited = "import resource; resource.setrlimit(resource.RLIMIT_NOFILE, (64, resource.getrlimit(7)[1])); "
-    script = [sys.executable, "-c", limited + "from miniredis.app.main import server; server()"]
+    script = [sys.executable, "-c", limited + RUN_SERVER]
     server = serve([*script, *WORDS, "--maxclients", "100"])
     clients = [server.connect() for _ in range(100)]
     assert {client(b"PING") for client in clients} == {b"+PONG\r\n"}
@@ -188,7 +180,7 @@ def test_the_soft_limit_of_open_files_is_raised_for_maxclients(serve) -> None:
 @pytest.mark.medium
 def test_closed_standard_descriptors_are_opened_as_dev_null(serve) -> None:
     closing = "import os; os.closerange(0, 3); "
-    script = [sys.executable, "-c", closing + "from miniredis.app.main import server; server()"]
+    script = [sys.executable, "-c", closing + RUN_SERVER]
     server = serve([*script, *WORDS])
     links = [os.readlink(f"/proc/{server.process.pid}/fd/{number}") for number in range(3)]
     assert links == [os.devnull] * 3
@@ -196,7 +188,7 @@ def test_closed_standard_descriptors_are_opened_as_dev_null(serve) -> None:
 
 def test_a_deleted_working_folder_is_reported_in_one_line(tmp_path: Path) -> None:
     leave = f"import os; os.mkdir('gone'); os.chdir('gone'); os.rmdir('{tmp_path}/gone'); "
-    script = [sys.executable, "-c", leave + "from miniredis.app.main import server; server()"]
+    script = [sys.executable, "-c", leave + RUN_SERVER]
     done = ended("--port", "0", folder=tmp_path, script=script)
     assert done.returncode == 1
     assert done.stderr.splitlines()[-1].startswith("The current folder cannot be used: No such file")
@@ -205,6 +197,6 @@ def test_a_deleted_working_folder_is_reported_in_one_line(tmp_path: Path) -> Non
 @pytest.mark.medium
 def test_signals_blocked_at_startup_are_unblocked(serve) -> None:
     blocking = "import signal; signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals()); "
-    script = [sys.executable, "-c", blocking + "from miniredis.app.main import server; server()"]
+    script = [sys.executable, "-c", blocking + RUN_SERVER]
     server = serve([*script, *WORDS])
     assert server.stop() == 0

@@ -19,13 +19,13 @@ from pkgutil import resolve_name
 import pytest
 from twisted.internet.task import react
 
+from embedded.processes import ENVIRONMENT, ROOT, RUN_SERVER, RUN_TWISTD
 from miniredis.app import main
 from miniredis.app.programs.subcommands import SUBCOMMANDS
 from miniredis.app.reactor import new_reactor
 
 from oracle.servers import free_port
 
-ROOT = Path(__file__).resolve().parents[2]
 SETUP = configparser.ConfigParser()
 SETUP.read(ROOT / "setup.cfg")
 SCRIPTS = dict(line.split(" = ") for line in SETUP["options.entry_points"]["console_scripts"].strip().splitlines())
@@ -117,9 +117,8 @@ def test_a_configuration_file_needs_no_extension(run: Run, monkeypatch: pytest.M
 
 # Real processes
 
-PLUGINS = f"import twisted.plugins as p; p.__path__.append({str(ROOT / 'twisted' / 'plugins')!r}); "
-TWISTD = [sys.executable, "-c", PLUGINS + "from twisted.scripts.twistd import run; run()", "--pidfile=pid"]
-SERVER = [sys.executable, "-c", "from miniredis.app.main import server; server()", "--pidfile", "pid"]
+TWISTD = [sys.executable, "-c", RUN_TWISTD, "--pidfile=pid"]
+SERVER = [sys.executable, "-c", RUN_SERVER, "--pidfile", "pid"]
 IN_BACKGROUND = {"twistd": [*TWISTD, "miniredis"], "daemonize": [*SERVER, "--daemonize", "yes"]}
 LAUNCHERS = {**IN_BACKGROUND, "twistd -n": [*TWISTD, "-n", "miniredis"], "foreground": SERVER}
 #: The words that make a start fail, from its first step to its last, and what the user must read then.
@@ -139,7 +138,7 @@ IN_EVERY_RUN = {("twistd", "port"), ("twistd", "data"), ("daemonize", "port")}
 @pytest.fixture
 def launch(tmp_path: Path) -> Iterator[Callable[..., subprocess.CompletedProcess[str]]]:
     def launch(*command: str) -> subprocess.CompletedProcess[str]:
-        environment = os.environ | {"PYTHONPATH": str(ROOT), "PWD": str(tmp_path)}
+        environment = ENVIRONMENT | {"PWD": str(tmp_path)}
         return subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=100)
 
     yield launch

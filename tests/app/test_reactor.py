@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
+import pytest
+
+from embedded.processes import run_python
 
 HIDES = """
 import sys
@@ -25,6 +26,6 @@ print("fine")
 """
 
 
+@pytest.mark.medium
 def test_tls_is_imported_on_first_use() -> None:
-    done = subprocess.run([sys.executable, "-c", HIDES], capture_output=True, text=True, check=False)
-    assert (done.stdout, done.stderr) == ("fine\n", "")
+    assert run_python("-c", HIDES) == "fine\n"

@@ -10,8 +10,8 @@
 All commands of a page run as in one shell: they keep its folder and its environment.
 
 Ports in the pages are replaced by free ones, so that several pages can run at once, beside a server in use.  The
-programs are those of this source tree.  `tests/system/deployment/test_documents.py` has a session with the installed
-ones.
+programs are those of this source tree, and primaries begin a sync at once.  `tests/system/deployment/test_documents.py`
+has a session with the installed programs.
 """
 
 from __future__ import annotations
@@ -30,10 +30,12 @@ import reference_servers
 from docs.blocks import ROOT, Block
 from docs.models import MODELS
 from docs.preparations import BESIDE, COPIED, OWN_TESTS, PREPARATIONS
+from machines.forked_python import forked_python
 
 from oracle.servers import die_with_parent
 
 DOCUMENTED_PORTS = re.compile(r"\b(6379|638\d|70[01]\d|8081|9121|26379|2638\d)\b")
+SERVER_WITH_PORT = re.compile(r"^miniredis(-server)? (\S+ )?--port \d+")
 #: How to run each of our programs from the source tree.
 PROGRAMS = {
     "miniredis": "miniredis.app.main:main",
@@ -101,7 +103,7 @@ class Session:
 
     def _write_programs(self) -> None:
         self.bin.mkdir()
-        python = shlex.quote(sys.executable)
+        python = shlex.quote(forked_python())
         texts = {}
         for name, place in PROGRAMS.items():
             module, function = place.split(":")
@@ -130,6 +132,7 @@ class Session:
         return self._ports[family] + place
 
     def placed(self, text: str) -> str:
+        text = SERVER_WITH_PORT.sub(r"\g<0> --repl-diskless-sync-delay 0", text)
         return DOCUMENTED_PORTS.sub(lambda found: str(self.port_for(found.group())), text)
 
     # -- blocks

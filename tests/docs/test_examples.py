@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.request import urlopen
@@ -14,18 +12,11 @@ import pytest
 
 from docs.blocks import ROOT
 from docs.session import Session
+from embedded.processes import PYTEST, run_python
+from machines.forked_python import forked_python
 from miniredis.testing import MiniRedis
 
-from oracle.servers import die_with_parent
-
 EXAMPLES = ROOT / "examples"
-
-
-@pytest.fixture
-def session(tmp_path: Path) -> Iterator[Session]:
-    running = Session(tmp_path / "page")
-    yield running
-    running.close()
 
 
 @pytest.fixture
@@ -34,25 +25,8 @@ def server() -> Iterator[MiniRedis]:
         yield started
 
 
-def run(*words: str, folder: Path = ROOT) -> str:
-    done = subprocess.run(
-        [sys.executable, *words],
-        cwd=folder,
-        env={**os.environ, "PYTHONPATH": str(ROOT), "PYTEST_ADDOPTS": ""},
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        timeout=100,
-        preexec_fn=die_with_parent,
-    )
-    assert done.returncode == 0, done.stdout
-    return done.stdout
-
-
-def pytest_words(folder: Path) -> list[str]:
-    """A pytest command line that loads our plugin only, as in an environment with no other package."""
-    settings = ["-c", os.devnull, "-o", f"cache_dir={folder}"]
-    return ["-m", "pytest", "-q", *settings, "--disable-plugin-autoload", "-p", "miniredis.testing.plugin"]
+def run(*words: object, folder: Path = ROOT) -> str:
+    return run_python(*words, folder=folder, python=forked_python())
 
 
 def test_every_example_is_tested() -> None:
@@ -60,6 +34,7 @@ def test_every_example_is_tested() -> None:
     assert [path.name for path in EXAMPLES.rglob("*.py") if path.name not in here] == []
 
 
+@pytest.mark.medium
 def test_the_rate_limiter_allows_five_calls(server: MiniRedis) -> None:
     program = EXAMPLES / "client" / "rate_limiter.py"
     assert run(str(program), server.url) == "5 of 8 calls were let through\n"
@@ -86,7 +61,7 @@ def test_the_web_application_counts_visits(session: Session) -> None:
 @pytest.mark.slow
 def test_the_word_count_adds_up_over_processes(tmp_path: Path) -> None:
     (tmp_path / "text").write_text("to be or not to be to")
-    shown = run(str(EXAMPLES / "application" / "word_count.py"), *["text"] * 5, folder=tmp_path)
+    shown = run_python(EXAMPLES / "application" / "word_count.py", *["text"] * 5, folder=tmp_path)
     assert shown == "to 15\nbe 10\nor 5\n"
 
 
@@ -135,7 +110,7 @@ def test_the_example_with_trial_passes(tmp_path: Path) -> None:
 def test_the_examples_with_pytest_pass(names, plugins, tmp_path):
     """conftest.py provides the client of those with plain redis-py; tests/testing runs them on fakeredis, too."""
     paths = [EXAMPLES / "testing" / name for name in names]
-    shown = run(*pytest_words(tmp_path), *plugins, "--strict-markers", "-rA", *map(str, paths))
+    shown = run(*PYTEST, "-c", os.devnull, "-o", f"cache_dir={tmp_path}", *plugins, "--strict-markers", "-rA", *paths)
     assert "SKIPPED" not in shown
     for path in paths:
         assert all(f"::{name}" in shown for name in re.findall(r"def (test_\w+)", path.read_text()))

@@ -6,8 +6,6 @@ Each page is one session (see session.py).  The tests fail when a page and the p
 from __future__ import annotations
 
 import configparser
-from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 import yaml
@@ -36,13 +34,6 @@ SESSIONS = [page.name for page in PAGES if any(block.language in ("python", "con
 
 def in_language(*languages: str) -> list[Block]:
     return [block for block in BLOCKS if block.language in languages]
-
-
-@pytest.fixture
-def session(tmp_path: Path) -> Iterator[Session]:
-    running = Session(tmp_path / "page")
-    yield running
-    running.close()
 
 
 def test_every_block_names_its_language() -> None:

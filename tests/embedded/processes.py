@@ -1,4 +1,4 @@
-"""What the tests of `miniredis.open` do with real processes."""
+"""What tests do with real processes, above all those of `miniredis.open`."""
 
 from __future__ import annotations
 
@@ -16,6 +16,22 @@ from miniredis.data_folder.folder import Folder
 #: The folder with the package under test.
 LIBRARY = str(Path(miniredis.__file__).parent.parent)
 ENVIRONMENT = {**os.environ, "PYTHONPATH": LIBRARY}
+ROOT = Path(__file__).resolve().parents[2]
+#: Programs for `python -c`.
+RUN_SERVER = "from miniredis.app.main import server; server()"
+RUN_TWISTD = (
+    f"import twisted.plugins as p; p.__path__.append({str(ROOT / 'twisted' / 'plugins')!r}); "
+    "from twisted.scripts.twistd import run; run()"
+)
+#: Only our plugin is loaded, as in an environment with no other package.
+PYTEST = ["-m", "pytest", "-q", "--disable-plugin-autoload", "-p", "miniredis.testing.plugin"]
+#: Keeps a database open until it reads a line.
+HOLDER = """
+import sys, miniredis
+miniredis.open(sys.argv[1], **dict(word.split("=") for word in sys.argv[2:]))
+print(flush=True)
+input()
+"""
 
 
 def eventually(condition: Callable[[], object]) -> None:
@@ -59,3 +75,13 @@ def output_of(text: str, *arguments: object) -> str:
         output, _ = program.communicate(timeout=100)
     assert program.returncode == 0, output
     return output
+
+
+def run_python(*words: object, folder: Path | None = None, python: str = sys.executable, packages: object = "") -> str:
+    """All output of a program that must succeed.  `packages` is a further folder of modules."""
+    path = f"{LIBRARY}{os.pathsep}{packages}".rstrip(os.pathsep)
+    environment = {**os.environ, "PYTHONPATH": path, "PYTEST_ADDOPTS": ""}
+    options = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": 110}
+    done = subprocess.run([python, *map(str, words)], cwd=folder, env=environment, **options)
+    assert done.returncode == 0, done.stdout
+    return done.stdout

@@ -138,6 +138,7 @@ def test_a_newcomer_leaves_the_restart_to_those_who_know_the_passwords(tmp_path:
     [bytes(5000), b"*3\r\n$3\r\nSET\r\n$4\r\nto" + bytes(5000), b"*3\r\n$3\r\nSE"],
     ids=["zeros", "both", "torn"],
 )
+@pytest.mark.medium
 def test_a_copy_of_an_open_folder_opens_even_as_a_power_cut_leaves_it(
     shared: miniredis.Database, tmp_path: Path, tail: bytes
 ) -> None:

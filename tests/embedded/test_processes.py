@@ -170,15 +170,6 @@ def test_a_killed_start_is_noticed_although_a_forked_child_has_its_pipe(tmp_path
     eventually(lambda: not is_served(tmp_path))
 
 
-def test_the_server_keeps_no_descriptor_of_the_application(tmp_path: Path) -> None:
-    reading, writing = os.pipe()
-    os.set_inheritable(writing, True)
-    os.set_blocking(reading, False)
-    with open(reading, "rb", buffering=0) as pipe, miniredis.open(tmp_path):
-        os.close(writing)
-        assert pipe.read() == b""
-
-
 def test_a_process_of_release_0_7_starts_this_server_after_an_upgrade(tmp_path: Path) -> None:
     """It takes the server's lock and binds the sockets itself."""
     folder = Folder(str(tmp_path))

@@ -12,7 +12,7 @@ import pytest
 import redis
 
 import miniredis
-from embedded.processes import eventually, has_ended, is_served, kill_server, server_pid, start_program
+from embedded.processes import HOLDER, eventually, has_ended, is_served, kill_server, server_pid, start_program
 from miniredis.app.shell.main import main as shell
 
 from oracle.servers import free_port
@@ -30,14 +30,6 @@ def test_override_replaces_the_value_of_others_also_for_the_next_server(tmp_path
         assert old.client().config_get("hz", "timeout") == {"hz": "30", "timeout": "500"}
         with miniredis.open(tmp_path, hz=20, timeout=500, override=True):
             assert old.client().config_get("hz") == {"hz": "20"}
-
-
-HOLDER = """
-import sys, miniredis
-miniredis.open(sys.argv[1])
-print(flush=True)
-input()
-"""
 
 
 @pytest.mark.medium

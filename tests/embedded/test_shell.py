@@ -157,6 +157,7 @@ def test_it_opens_a_database_that_is_not_running(shell: Shell, tmp_path: Path) -
     assert shell(str(path), "incr", "a") == (0, b"2\n")
 
 
+@pytest.mark.medium
 def test_the_prompt_has_history_and_survives_ctrl_c_and_a_restart(shared: miniredis.Database) -> None:
     terminal, device = pty.openpty()
     command = [sys.executable, "-P", "-m", "miniredis", "shell", shared.path]

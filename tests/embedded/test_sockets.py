@@ -44,6 +44,7 @@ def test_a_process_with_another_temporary_folder_shares_the_database(
         assert not sockets_in(tmp_path)
 
 
+@pytest.mark.medium
 def test_a_process_that_looks_only_inside_gets_in(monkeypatch: pytest.MonkeyPatch) -> None:
     """As released versions do, and any without a temporary folder that it can write."""
     with tempfile.TemporaryDirectory(dir="/tmp") as short, miniredis.open(short, hz=100) as first:

@@ -99,3 +99,12 @@ def test_a_module_named_zope_does_not_hide_the_library(tmp_path: Path, monkeypat
     monkeypatch.syspath_prepend(tmp_path)
     with miniredis.open(tmp_path / "data") as db:
         assert db.client().ping()
+
+
+def test_the_server_keeps_no_descriptor_of_the_application(tmp_path: Path) -> None:
+    reading, writing = os.pipe()
+    os.set_inheritable(writing, True)
+    os.set_blocking(reading, False)
+    with open(reading, "rb", buffering=0) as pipe, miniredis.open(tmp_path):
+        os.close(writing)
+        assert pipe.read() == b""

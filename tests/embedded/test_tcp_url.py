@@ -14,25 +14,29 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 from urllib.parse import urlsplit
 
 import pytest
 import redis
 
 import miniredis
-from embedded.processes import eventually, has_ended, is_served, kill_server, output_of, server_pid, start_program
+from embedded.processes import (
+    HOLDER,
+    eventually,
+    has_ended,
+    is_served,
+    kill_server,
+    output_of,
+    server_pid,
+    start_program,
+)
 from miniredis import operating_system
 from miniredis.embedded import channel, uwsgi_host
 from miniredis.remote.blocking import BlockingClient
 from miniredis.resp.errors import ReplyError
 
 PRINTS_URL = "import sys, miniredis; print(miniredis.open(sys.argv[1]).tcp_url)"
-HOLDER = """
-import sys, miniredis
-miniredis.open(sys.argv[1], fast_endpoint=sys.argv[2])
-print(flush=True)
-input()
-"""
 
 
 class Visitor(BlockingClient):
@@ -142,9 +146,9 @@ def test_only_the_owner_can_read_the_secret(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("fast_endpoint", [True, False])
-def test_a_process_that_never_read_the_url_keeps_the_port(tmp_path: Path, fast_endpoint: bool) -> None:
-    with start_program(HOLDER, tmp_path, "yes" if fast_endpoint else "no") as holder:
+@pytest.mark.parametrize("fast_endpoint", ["yes", "no"])
+def test_a_process_that_never_read_the_url_keeps_the_port(tmp_path: Path, fast_endpoint: str) -> None:
+    with start_program(HOLDER, tmp_path, f"fast_endpoint={fast_endpoint}") as holder:
         holder.stdout.readline()
         try:
             for number in (signal.SIGKILL, signal.SIGTERM):
@@ -246,10 +250,7 @@ def test_a_server_of_an_older_release_is_replaced(tmp_path: Path, monkeypatch: p
 
 @pytest.mark.medium
 def test_without_threads_a_client_starts_the_next_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(thread: threading.Thread) -> None:
-        raise RuntimeError("can't start new thread")
-
-    monkeypatch.setattr(threading.Thread, "start", refuse)
+    monkeypatch.setattr(threading.Thread, "start", Mock(side_effect=RuntimeError("can't start new thread")))
     with miniredis.open(tmp_path) as db:
         client = db.client()
         client.set("key", 1)

@@ -23,17 +23,13 @@ from pathlib import Path
 
 import pytest
 
+from embedded.processes import ROOT, RUN_SERVER, RUN_TWISTD
 from miniredis.app.open_files import FileLimit
 
 from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
 
-ROOT = Path(__file__).resolve().parents[2]
-PLUGINS = str(ROOT / "twisted" / "plugins")
-SERVER = [sys.executable, "-c", "from miniredis.app.main import server; server()"]
-RUN_TWISTD = (
-    f"import twisted.plugins as p; p.__path__.append({PLUGINS!r}); from twisted.scripts.twistd import run; run()"
-)
+SERVER = [sys.executable, "-c", RUN_SERVER]
 TWISTD = [sys.executable, "-c", RUN_TWISTD, "-n", "--pidfile=", "miniredis"]
 WORDS = ["--port", "{port}", "--bind", "127.0.0.1", "--dir", "{dir}", "--repl-diskless-sync-delay", "0"]
 CLIENTS = 2000

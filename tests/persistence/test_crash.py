@@ -7,17 +7,19 @@ from __future__ import annotations
 
 import os
 import random
+import re
 import select
+import signal
 import socket
 import subprocess
-import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-import miniredis
+from embedded.processes import LIBRARY, RUN_SERVER
+from machines.forked_python import forked_python
 from miniredis.formats.aof import MAX_ANNOTATION
 from miniredis.formats.manifest import parse_manifest
 
@@ -37,18 +39,18 @@ class Victim:
     def __init__(self, folder: Path, *words: str) -> None:
         self.port = free_port()
         self.output = folder / "output.log"
-        source = str(Path(miniredis.__file__).parents[1])
-        program = [PROGRAM] if PROGRAM else [sys.executable, "-c", "from miniredis.app.main import server; server()"]
+        program = [PROGRAM] if PROGRAM else [forked_python(), "-c", RUN_SERVER]
         options = ["--port", str(self.port), "--dir", str(folder), "--bind", "127.0.0.1", "--save", "", *words]
         with self.output.open("ab") as output:
             self.process = subprocess.Popen(
                 [*program, *options],
                 stdout=output,
                 stderr=subprocess.STDOUT,
-                env={**os.environ, "PYTHONPATH": "" if PROGRAM else source},
+                env={**os.environ, "PYTHONPATH": "" if PROGRAM else LIBRARY},
                 cwd=folder,
                 preexec_fn=die_with_parent,
             )
+        self.pid = self.process.pid
 
     def connect(self) -> SocketConnection:
         deadline = time.monotonic() + 60
@@ -57,6 +59,7 @@ class Victim:
             try:
                 connection = SocketConnection(("127.0.0.1", self.port))
                 if connection(b"PING") == b"+PONG\r\n" and connection(b"EXISTS", b"x").startswith(b":"):
+                    self.pid = int(re.search(rb"process_id:(\d+)", connection(b"INFO", b"server"))[1])
                     return connection
                 connection.close()
             except (OSError, AssertionError):
@@ -65,7 +68,8 @@ class Victim:
         raise AssertionError(self.output.read_text())
 
     def kill(self) -> None:
-        self.process.kill()
+        if self.process.poll() is None:
+            os.kill(self.pid, signal.SIGKILL)
         self.process.wait()
 
 
@@ -219,6 +223,7 @@ def test_a_server_starts_with_the_whole_records_of_a_cut_log(tmp_path: Path, cou
         count("inputs", 1)
 
 
+@pytest.mark.medium
 def test_a_server_with_a_damaged_file_does_not_start(tmp_path: Path) -> None:
     (tmp_path / "dump.rdb").write_bytes(b"REDIS0010" + b"\xff" * 20)
     victim = Victim(tmp_path)

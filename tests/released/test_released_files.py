@@ -6,7 +6,6 @@ import json
 import re
 import shutil
 import socket
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from itertools import count
@@ -16,6 +15,8 @@ import hiredis
 import pytest
 
 import miniredis
+from embedded.processes import ENVIRONMENT
+from machines.forked_python import forked_python
 from miniredis.testing import MiniRedis
 from released import content, extensions, pages, pending, queries, segments, slots
 
@@ -76,8 +77,9 @@ def start(stored: Path) -> Iterator[Start]:
 def start_program(stored: Path) -> Iterator[Start]:
     servers: list[ServerProcess] = []
 
-    def run(*words: str, program: str = "miniredis-server", folder: str = "") -> content.Call:
-        server = ServerProcess([*interpreted(program), *words, "--port", "{port}", "--dir", str(stored / folder)])
+    def run(*words: str, program: str = "server", folder: str = "") -> content.Call:
+        python = [forked_python(), "-c", f"from miniredis.app.main import {program}; {program}()"]
+        server = ServerProcess([*python, *words, "--port", "{port}", "--dir", str(stored / folder)], env=ENVIRONMENT)
         servers.append(server)
         server.wait_ready()
         return content.caller(server.connect())
@@ -93,14 +95,6 @@ def dead_port() -> Iterator[int]:
     with socket.socket() as holder:
         holder.bind(("127.0.0.1", 0))
         yield holder.getsockname()[1]
-
-
-def interpreted(program: str) -> list[str]:
-    """The command line of a program of this source tree."""
-    function = program.removeprefix("miniredis-")
-    source = str(FILES.parents[2])
-    start = f"import sys; sys.path.insert(0, {source!r}); from miniredis.app.main import {function}; {function}()"
-    return [sys.executable, "-c", start]
 
 
 def expected(stored: Path) -> dict[str, str]:
@@ -296,7 +290,7 @@ def test_a_released_sentinel_file_keeps_its_primaries(stored: Path, start_progra
     lines = [line for line in file.read_text().splitlines() if not line.startswith(("dir", "port"))]
     file.write_text(re.sub(r"127\.0\.0\.1 \d+", f"127.0.0.1 {dead_port}", "\n".join(lines) + "\n"))
     name = next(line.split()[2] for line in lines if line.startswith("sentinel myid"))
-    call = start_program(str(file), program="miniredis-sentinel")
+    call = start_program(str(file), program="sentinel")
     assert call("SENTINEL", "MYID") == name.encode()
     primaries = call("SENTINEL", "PRIMARIES")
     fields = dict(zip(primaries[0][::2], primaries[0][1::2], strict=True))

@@ -5,10 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import logging
-import os
 import socket
-import subprocess
-import sys
 import threading
 import time
 import warnings
@@ -22,16 +19,8 @@ import redis
 import redis.asyncio
 
 import miniredis.testing
+from embedded.processes import PYTEST, run_python
 from miniredis.testing import FakeAsyncRedis, FakeConnection, FakeRedis, FakeServer, FakeValkey, TcpFakeServer, aioredis
-
-ROOT = Path(__file__).resolve().parent.parent.parent
-
-
-def python(folder: Path, *words: str) -> None:
-    environment = {**os.environ, "PYTHONPATH": str(ROOT), "PYTEST_ADDOPTS": ""}
-    done = subprocess.run([sys.executable, *words], cwd=folder, env=environment, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
-
 
 # -- event loops
 
@@ -147,7 +136,7 @@ def test_the_first_use_may_happen_while_redis_py_is_patched(tmp_path: Path):
         "    assert fakeredis.FakeRedis.from_url('redis://cache').incr('n') == 1\n"
         "    assert asyncio.run(fakeredis.aioredis.FakeRedis().incr('n')) == 1"
     )
-    python(tmp_path, "-c", code)
+    run_python("-c", code, folder=tmp_path)
 
 
 def test_options_that_redis_py_does_not_know_are_ignored():
@@ -354,4 +343,4 @@ def test_a_setting_of_pytest_lets_the_name_fakeredis_mean_this_package(tmp_path:
     (tmp_path / "pytest.ini").write_text("[pytest]\nreplace_fakeredis = true\n")
     (tmp_path / "conftest.py").write_text(CONFTEST)
     (tmp_path / "test_names.py").write_text(SUITE)
-    python(tmp_path, "-m", "pytest", "-q", "--disable-plugin-autoload", "-p", "miniredis.testing.plugin")
+    run_python(*PYTEST, folder=tmp_path)

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from embedded.processes import LIBRARY, PYTEST, run_python
+from machines.forked_python import forked_python
+
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).resolve().parent.parent.parent
 
 PLAIN = """
 import pytest
@@ -111,55 +111,40 @@ Run = Callable[..., str]
 
 @pytest.fixture
 def run(tmp_path: Path) -> Run:
-    """Run a program on a file of tests and return its output; fails unless the program succeeds."""
+    """Run a program beside a file of tests and return its output; fails unless the program succeeds."""
 
-    def program(text: str, *words: str) -> str:
-        path = tmp_path / "test_example.py"
-        path.write_text(text)
-        places = [str(ROOT), os.environ.get("PYTHONPATH", "")]
-        done = subprocess.run(
-            [sys.executable, "-m", *words, *([] if words[0].startswith("twisted") else [str(path)])],
-            cwd=tmp_path,
-            env={**os.environ, "PYTHONPATH": os.pathsep.join(places), "PYTEST_ADDOPTS": ""},
-            capture_output=True,
-            text=True,
-            timeout=100,
-        )
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
+    def program(text: str, *words: str, python: str = "") -> str:
+        (tmp_path / "test_example.py").write_text(text)
+        return run_python(*words, folder=tmp_path, python=python or forked_python())
 
     return program
 
 
-def pytest_words(*plugins: str) -> list[str]:
-    """A pytest command line with only the named plugins, so that others in this environment do not matter."""
-    options = [word for name in plugins for word in ("-p", name)]
-    return ["pytest", "-q", "--disable-plugin-autoload", "-p", "miniredis.testing.plugin", *options]
-
-
 def test_every_test_gets_a_server(run: Run):
-    assert "6 passed" in run(PLAIN, *pytest_words(), "--strict-markers")
+    assert "6 passed" in run(PLAIN, *PYTEST, "--strict-markers")
 
 
 def test_workers_of_xdist_have_separate_servers(run: Run):
-    assert "6 passed" in run(PLAIN, *pytest_words("xdist"), "-n", "2")
+    assert "6 passed" in run(PLAIN, *PYTEST, "-p", "xdist", "-n", "2")
 
 
 def test_these_runs_leave_the_folders_of_other_runs_alone(run: Run, tmp_path_factory: pytest.TempPathFactory):
     text = "def test_folder(tmp_path):\n    print(tmp_path)\n"
-    assert Path(run(text, *pytest_words(), "-s").splitlines()[0]).is_relative_to(tmp_path_factory.getbasetemp())
+    assert Path(run(text, *PYTEST, "-s").splitlines()[0]).is_relative_to(tmp_path_factory.getbasetemp())
 
 
 def test_the_server_uses_the_reactor_of_pytest_twisted(run: Run):
-    assert "5 passed" in run(TWISTED, *pytest_words("pytest_twisted"))
+    assert "5 passed" in run(TWISTED, *PYTEST, "-p", "pytest_twisted")
 
 
 def test_a_disabled_plugin_is_not_mistaken_for_pytest_twisted(run: Run):
-    assert "6 passed" in run(PLAIN, *pytest_words("no:nothing_there", "no:pytest_twisted", "no:cacheprovider"))
+    assert "6 passed" in run(
+        PLAIN, *PYTEST, "-p", "no:nothing_there", "-p", "no:pytest_twisted", "-p", "no:cacheprovider"
+    )
 
 
 def test_importing_pytest_twisted_without_its_plugin_starts_no_reactor(run: Run):
-    assert "6 passed" in run("import pytest_twisted\n" + PLAIN, *pytest_words(), "-p", "no:cacheprovider")
+    assert "6 passed" in run("import pytest_twisted\n" + PLAIN, *PYTEST, "-p", "no:cacheprovider")
 
 
 def test_a_blocking_test_gets_a_blocking_client_beside_pytest_twisted(run: Run):
@@ -173,7 +158,7 @@ def test_greeting(miniredis, number):
     miniredis.fast_forward(61)
     assert miniredis.db[0]["greeting"] == b"hello"
 """
-    assert "3 passed" in run(text, *pytest_words("pytest_twisted"))
+    assert "3 passed" in run(text, *PYTEST, "-p", "pytest_twisted")
 
 
 def test_an_async_fixture_gets_a_server_under_the_reactor(run: Run):
@@ -193,11 +178,11 @@ def test_something(miniredis, client):
 def check(found):
     assert found == b"value"
 """
-    assert "1 passed" in run(text, *pytest_words("pytest_twisted"))
+    assert "1 passed" in run(text, *PYTEST, "-p", "pytest_twisted")
 
 
 def test_the_server_uses_the_reactor_of_trial(run: Run):
-    assert "PASSED" in run(TRIAL, "twisted.trial", "test_example")
+    assert "PASSED" in run(TRIAL, "-m", "twisted.trial", "test_example")
 
 
 def test_the_installed_plugin_leaves_the_server_to_its_bytecode(run: Run, tmp_path: Path):
@@ -206,7 +191,7 @@ def test_the_installed_plugin_leaves_the_server_to_its_bytecode(run: Run, tmp_pa
     (installed / "METADATA").write_text("Name: example\nVersion: 1\n")
     (installed / "entry_points.txt").write_text("[pytest11]\nminiredis = miniredis.testing.plugin\n")
     (installed / "RECORD").write_text("miniredis/__init__.py,,\n")
-    (tmp_path / "miniredis").symlink_to(ROOT / "miniredis")
+    (tmp_path / "miniredis").symlink_to(Path(LIBRARY, "miniredis"))
     text = """
 from miniredis.resp import errors
 from miniredis.testing import plugin
@@ -215,9 +200,9 @@ def test_loaders():
     assert type(plugin.__loader__).__name__ == "AssertionRewritingHook"
     assert type(errors.__loader__).__name__ == "SourceFileLoader"
 """
-    assert "1 passed" in run(text, "pytest", "-q")
+    assert "1 passed" in run(text, "-m", "pytest", "-q", python=sys.executable)
 
 
 def test_the_plugin_imports_the_server_on_first_use(run: Run):
     text = "import sys\ndef test_nothing():\n    assert 'miniredis.dispatch' not in sys.modules\n"
-    assert "1 passed" in run(text, *pytest_words())
+    assert "1 passed" in run(text, *PYTEST, python=sys.executable)

@@ -72,9 +72,8 @@ def test_a_repeated_directive_adds_up() -> None:
         assert server.client().acl_users() == ["ann", "bob", "default"]
 
 
-@pytest.mark.parametrize(
-    "end", ["input", *(pytest.param(each, marks=pytest.mark.slow) for each in ("signal", "SHUTDOWN"))]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("end", ["input", "signal", "SHUTDOWN"])
 def test_the_program_prints_its_url_and_leaves_nothing(end: str, tmp_path: Path) -> None:
     command = [sys.executable, "-P", "-m", "miniredis", "--test", "--stop-with-stdin", "--requirepass", "secret"]
     environment = {**ENVIRONMENT, "TMPDIR": str(tmp_path)}

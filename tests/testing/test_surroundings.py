@@ -5,17 +5,16 @@ Each test runs in a process of its own, with packages from an environment that n
 
 from __future__ import annotations
 
-import os
-import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from system.environments import python_environment
+from embedded.processes import PYTEST, run_python
+from machines.forked_python import forked_python
 
-ROOT = Path(__file__).resolve().parent.parent.parent
+from system.environments import python_environment
 
 Run = Callable[..., str]
 
@@ -140,27 +139,15 @@ def run(tmp_path: Path) -> Run:
     folder = python_environment("freezegun").parent
     packages = next(folder.glob("lib/python*/site-packages"))
 
-    def program(text: str, *plugins: str, with_pytest: bool = False) -> str:
-        path = tmp_path / "test_example.py"
-        path.write_text(text)
-        words = [word for name in ("miniredis.testing.plugin", *plugins) for word in ("-p", name)]
-        pytest_words = ["-m", "pytest", "-q", "--disable-plugin-autoload", *words] if with_pytest else []
-        done = subprocess.run(
-            [sys.executable, *pytest_words, str(path)],
-            cwd=tmp_path,
-            env={**os.environ, "PYTHONPATH": os.pathsep.join([str(ROOT), str(packages)]), "PYTEST_ADDOPTS": ""},
-            capture_output=True,
-            text=True,
-            timeout=110,
-        )
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
+    def program(text: str, *words: str, python: str = sys.executable) -> str:
+        (tmp_path / "test_example.py").write_text(text)
+        return run_python(*words, "test_example.py", folder=tmp_path, python=python, packages=packages)
 
     return program
 
 
 def test_the_server_works_while_tests_freeze_the_clock(run: Run):
-    assert "11 passed" in run(FROZEN, with_pytest=True)
+    assert "11 passed" in run(FROZEN, *PYTEST)
 
 
 @pytest.mark.parametrize("patch", [GEVENT, EVENTLET, EARLY + GEVENT, EARLY + EVENTLET])
@@ -169,5 +156,5 @@ def test_the_server_works_with_greenlets_instead_of_threads(run: Run, patch: str
 
 
 def test_the_fixture_works_with_pytest_asyncio(run: Run):
-    assert "5 passed" in run(ASYNCIO, "pytest_asyncio.plugin", with_pytest=True)
-    assert "5 passed" in run(ASYNCIO, "pytest_asyncio.plugin", "pytest_twisted", with_pytest=True)
+    for others in ([], ["-p", "pytest_twisted"]):
+        assert "5 passed" in run(ASYNCIO, *PYTEST, "-p", "pytest_asyncio.plugin", *others, python=forked_python())

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -12,6 +10,7 @@ import pytest
 from twisted.internet.error import CannotListenError
 from twisted.internet.testing import MemoryReactorClock
 
+from embedded.processes import run_python
 from miniredis.config.config import Config
 from miniredis.server.listener import ListenFailed
 from miniredis.testing.memory import MemoryServer
@@ -108,5 +107,4 @@ def test_without_http_ports_no_http_module_is_imported() -> None:
         "print([name for name in sys.modules if name.split('.')[0] in ('prometheus_client', 'wsproto')"
         " or name.startswith('twisted.web.')])"
     )
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, cwd=ROOT)
-    assert done.stdout == "[]\n"
+    assert run_python("-c", program) == "[]\n"
