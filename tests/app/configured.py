@@ -51,6 +51,11 @@ class Installation:
         except ReplyError as refusal:
             return refusal.message.decode()
 
+    def store(self, change: str) -> None:
+        """Run a command, and then CONFIG REWRITE."""
+        self.run(change)
+        self.run("CONFIG REWRITE")
+
     def accepted(self, user: str, *passwords: str) -> list[str]:
         found = self.started[-1].engine.acl.users[user.encode()]
         return [each for each in passwords if found.accepts(each.encode())]

@@ -33,8 +33,7 @@ def test_a_new_included_password_counts_after_a_rewrite(site: Installation, user
 def test_a_password_that_is_changed_in_both_places_is_not_pinned(site: Installation, user: str, line: str) -> None:
     site.write(main="include more\n", more=line.format("first"))
     site.start()
-    site.run("CONFIG SET requirepass second" if "requirepass" in line else f"ACL SETUSER {user} resetpass >second")
-    site.run("CONFIG REWRITE")
+    site.store("CONFIG SET requirepass second" if "requirepass" in line else f"ACL SETUSER {user} resetpass >second")
     assert len(site.problems()) == 1
     site.start()
     assert site.accepted(user, "first", "second") == ["second"]
@@ -52,8 +51,7 @@ def test_lines_that_an_included_file_has_gained_or_lost_count_after_rewrites(sit
     site.start()
     site.write(more="requirepass word\nuser added on\nhz 30\nrole few +set\n")
     for change in ("timeout 5", "timeout 6"):
-        site.run(f"CONFIG SET {change}")
-        site.run("CONFIG REWRITE")
+        site.store(f"CONFIG SET {change}")
     engine = site.start().engine
     assert [engine.config.render(name) for name in ("masterauth", "hz", "timeout")] == [b"", b"30", b"6"]
     assert site.accepted("default", "word", "other") == ["word"]
@@ -75,8 +73,7 @@ def test_a_file_that_the_command_line_includes_is_not_copied(site: Installation)
     site.start("--include", "more")
     site.run("CONFIG REWRITE")
     (site.folder / "more").unlink()
-    site.run("CONFIG SET hz 20")
-    site.run("CONFIG REWRITE")
+    site.store("CONFIG SET hz 20")
     assert "hz 20" in site.read() and "word" not in site.read() and "user" not in site.read()
 
 

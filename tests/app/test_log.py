@@ -54,8 +54,12 @@ def written(tmp_path: Path) -> Iterator[Callable[..., Written]]:
         each.log.close()
 
 
-def test_log_lines_have_the_format_of_redis(written: Callable[..., Written]) -> None:
-    log = written()
+@pytest.fixture
+def log(written):
+    return written()
+
+
+def test_log_lines_have_the_format_of_redis(log):
     log.says("notice", "Ready")
     assert re.fullmatch(
         rf"{os.getpid()}:M \d\d [A-Z][a-z]{{2}} \d{{4}} \d\d:\d\d:\d\d\.\d{{3}} \* Ready", log.lines()[0]
@@ -80,8 +84,7 @@ def test_lines_below_loglevel_are_not_written(written: Callable[..., Written], l
     assert "".join(line[-1] for line in log.lines()) == shown
 
 
-def test_config_set_changes_log_level_and_format(written: Callable[..., Written]) -> None:
-    log = written()
+def test_config_set_changes_log_level_and_format(log):
     log.says("debug", "before")
     log.config.set_many([(b"loglevel", b"debug"), (b"log-format", b"logfmt")])
     log.says("debug", "after")
@@ -89,8 +92,7 @@ def test_config_set_changes_log_level_and_format(written: Callable[..., Written]
     assert log.lines()[0].endswith('level=debug message="after"')
 
 
-def test_messages_of_other_libraries_are_verbose_unless_they_are_warnings(written: Callable[..., Written]) -> None:
-    log = written()
+def test_messages_of_other_libraries_are_verbose_unless_they_are_warnings(log):
     log.others.info("Starting factory")
     log.others.warn("careful")
     log.others.critical("broken")
@@ -99,8 +101,7 @@ def test_messages_of_other_libraries_are_verbose_unless_they_are_warnings(writte
     assert [line.rsplit(" ", 2)[1] for line in log.lines()] == ["#", "#", "*"]
 
 
-def test_logged_user_input_is_not_formatted_and_cannot_forge_lines(written: Callable[..., Written]) -> None:
-    log = written()
+def test_logged_user_input_is_not_formatted_and_cannot_forge_lines(log):
     log.says("notice", "{log_namespace} {0} %s %n\n1:M 01 Jan 2026 00:00:00.000 * forged\r\x1b[31m\x00\u2028end")
     lines = log.lines()
     assert len(lines) == 2
@@ -109,14 +110,12 @@ def test_logged_user_input_is_not_formatted_and_cannot_forge_lines(written: Call
     assert lines[1].endswith("* 1:M 01 Jan 2026 00:00:00.000 * forged\\x0d\\x1b[31m\\x00\\x2028end")
 
 
-def test_a_lone_surrogate_is_escaped(written: Callable[..., Written]) -> None:
-    log = written()
+def test_a_lone_surrogate_is_escaped(log):
     log.says("notice", "path \udcff")
     assert log.lines()[0].endswith("path \\udcff")
 
 
-def test_a_failure_is_logged_with_its_traceback(written: Callable[..., Written]) -> None:
-    log = written()
+def test_a_failure_is_logged_with_its_traceback(log):
     try:
         raise ValueError("what went wrong")
     except ValueError:
@@ -176,8 +175,7 @@ def test_an_event_that_cannot_be_formatted_raises_nothing(written: Callable[...,
     assert any("a level of its own" in line for line in lines)
 
 
-def test_an_unknown_redis_level_is_ignored(written: Callable[..., Written]) -> None:
-    log = written()
+def test_an_unknown_redis_level_is_ignored(log):
     log.log({"log_level": LogLevel.error, "log_format": "error", "log_namespace": "x", "redis_level": "odd"})
     assert log.lines()[0].endswith("# error")
 
@@ -194,10 +192,7 @@ def test_timestamps_have_the_configured_format(form: str, pattern: str) -> None:
     assert re.fullmatch(pattern, timestamp(MOMENT, form))
 
 
-def test_reopening_creates_a_new_file_after_the_old_one_was_moved(
-    written: Callable[..., Written], tmp_path: Path
-) -> None:
-    log = written()
+def test_reopening_creates_a_new_file_after_the_old_one_was_moved(log, tmp_path):
     log.says("notice", "old")
     moved = tmp_path / "log.1"
     log.path.rename(moved)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import resource
+from unittest.mock import Mock
 
 import pytest
 
@@ -91,11 +92,8 @@ def test_config_set_maxclients_raises_the_limit_or_is_refused() -> None:
 
 
 def test_an_unknown_limit_is_assumed_to_be_1024() -> None:
-    def refuse(*words: object) -> tuple[int, int]:
-        raise OSError(38, "Function not implemented")
-
     server = Server(1, 1)
-    server.capacity.limit = FileLimit(refuse, server.system.write)
+    server.capacity.limit = FileLimit(Mock(side_effect=OSError(38, "Function not implemented")), server.system.write)
     server.capacity.begin()
     assert server.config.int("maxclients") == 1024 - RESERVED
 

@@ -25,8 +25,7 @@ def test_each_password_directive_reads_its_file_and_is_not_rewritten(site: Insta
     site.write(main="user other on\n", secret="s3cret\n")
     config = site.start(*[word for name in DIRECTIVES for word in (f"--{name}-file", "secret")]).config
     assert {config.text(name) for name in DIRECTIVES} == {b"s3cret"}
-    site.run("ACL SETUSER default -flushall")
-    site.run("CONFIG REWRITE")
+    site.store("ACL SETUSER default -flushall")
     assert not has_copy(site.read())
     site.write(secret="next")
     site.start()
@@ -84,8 +83,7 @@ def test_a_user_keeps_its_password_file_when_the_password_changes(site: Installa
 def test_a_second_password_does_not_pin_that_of_requirepass_file(site: Installation) -> None:
     site.write(main="requirepass-file secret\n", secret="s3cret")
     site.start()
-    site.run("ACL SETUSER default >second")
-    site.run("CONFIG REWRITE")
+    site.store("ACL SETUSER default >second")
     assert not has_copy(site.read())
     site.write(secret="third")
     site.start()
@@ -95,8 +93,7 @@ def test_a_second_password_does_not_pin_that_of_requirepass_file(site: Installat
 def test_a_stored_password_in_place_of_requirepass_file_is_a_problem_and_no_failed_start(site: Installation) -> None:
     site.write(main="requirepass-file secret\n", secret="s3cret")
     site.start()
-    site.run("ACL SETUSER default resetpass >second")
-    site.run("CONFIG REWRITE")
+    site.store("ACL SETUSER default resetpass >second")
     assert [each.kind.name for each in site.start().engine.problems.listed()] == ["password_file_ignored"]
     assert site.accepted("default", "s3cret", "second") == ["second"]
 
@@ -148,8 +145,7 @@ def test_a_withdrawn_password_never_logs_in_and_the_file_still_counts(
 def test_a_password_beside_the_file_outlasts_a_change_of_the_other(site: Installation) -> None:
     site.write(main="user shop on >fixed password-file=secret", secret="s3cret")
     site.start()
-    site.run("ACL SETUSER shop >second <s3cret")
-    site.run("CONFIG REWRITE")
+    site.store("ACL SETUSER shop >second <s3cret")
     site.write(secret="third")
     site.start()
     assert site.accepted("shop", "fixed", "s3cret", "second", "third") == ["fixed", "third"]

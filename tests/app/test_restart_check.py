@@ -64,8 +64,7 @@ def test_the_command_line_overrides_a_rewrite(site: Installation) -> None:
     site.write(main="")
     process = site.start("--replicaof", "127.0.0.1", "1")
     assert after(process, 21) == {}
-    site.run("REPLICAOF 127.0.0.1 2")
-    site.run("CONFIG REWRITE")
+    site.store("REPLICAOF 127.0.0.1 2")
     assert "--replicaof off the command line" in after(process, 21)["replicaof"]
     site.stop_all()
     assert after(process := site.start(), 21) == {} and process.config.render("replicaof") == b"127.0.0.1 2"
@@ -113,8 +112,7 @@ def test_a_shared_file_is_listed_until_each_server_has_its_own(site: Installatio
     start = start_or_exit(["own"], "miniredis-server")
     start.log_path = os.devnull
     site.started.append(moved := ServerProcess(start, MemoryReactorClock()))
-    site.run("REPLICAOF 127.0.0.1 2")
-    site.run("CONFIG REWRITE")
+    site.store("REPLICAOF 127.0.0.1 2")
     assert not shared(first) and not shared(moved) and site.read() == "hz 20\n"
 
 

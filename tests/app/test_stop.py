@@ -80,6 +80,7 @@ def threads() -> set[threading.Thread]:
         pytest.param("log", fails_later, marks=pytest.mark.slow),
     ],
 )
+@pytest.mark.medium
 def test_the_data_is_saved_whichever_step_fails(
     start: Start,  # noqa: F811
     tmp_path: Path,

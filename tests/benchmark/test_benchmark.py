@@ -184,13 +184,11 @@ def test_a_refused_connection_is_reported(bench: Bench) -> None:
 
 class HangsUp(Protocol):
     def dataReceived(self, data: bytes) -> None:
-        assert self.transport is not None
         self.transport.loseConnection()
 
 
 class Babbles(Protocol):
     def dataReceived(self, data: bytes) -> None:
-        assert self.transport is not None
         self.transport.write(b"what?\r\n")
 
 

@@ -13,6 +13,7 @@ from twisted.internet.error import ConnectionAborted, ConnectionDone, Connection
 from twisted.internet.task import Clock
 from twisted.python.failure import Failure
 
+from machines.engines import build_engine_quickly
 from miniredis.client.connecting import connect, connect_cluster
 from miniredis.client.settings import Address, Settings
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
@@ -138,7 +139,7 @@ class Network:
         self.attempts = 0
 
     def serve(self, port: int = 6379, server: Server | None = None) -> Any:
-        self.servers[port] = server or MemoryServer()
+        self.servers[port] = server or MemoryServer(build=build_engine_quickly)
         return self.servers[port]
 
     def endpoint(self, reactor: Any, address: Address, settings: Settings) -> Any:

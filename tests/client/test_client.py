@@ -22,7 +22,7 @@ from miniredis.client.errors import (
     WrongType,
 )
 
-from client.network import Network, ScriptedServer
+from client.network import ScriptedServer
 
 
 def outcome(deferred: Deferred[Any]) -> list[Any]:
@@ -69,11 +69,10 @@ def test_calls_of_one_reactor_turn_are_sent_in_one_write(network, client):
     assert len(wire.writes) == before + 1
 
 
-def test_the_client_falls_back_to_resp2_when_hello_is_unknown():
+def test_the_client_falls_back_to_resp2_when_hello_is_unknown(network):
     def answer(words: list[bytes]) -> bytes:
         return b"-ERR unknown command 'HELLO'\r\n" if words[0] == b"HELLO" else b"+OK\r\n"
 
-    network = Network()
     old = network.serve(server=ScriptedServer(answer))
     client = network.client("redis://:secret@localhost/4", client_name="me")
     assert network.wait(client.set("a", 1)) == b"OK"
@@ -254,25 +253,22 @@ def test_a_connection_without_a_reply_to_hello_times_out(network):
     assert not network.alive()
 
 
-def test_an_invalid_reply_closes_the_connection():
-    network = Network()
+def test_an_invalid_reply_closes_the_connection(network):
     network.serve(server=ScriptedServer(lambda words: b"%0\r\n" if words[0] == b"HELLO" else b"HTTP/1.1\r\n"))
     client = network.client()
     with pytest.raises(ConnectionLost, match="invalid reply"):
         network.wait(client.ping())
 
 
-def test_an_error_sent_before_the_server_closes_is_reported():
-    network = Network()
+def test_an_error_sent_before_the_server_closes_is_reported(network):
     network.serve(server=ScriptedServer(lambda words: b"%0\r\n-ERR max number of clients reached\r\n"))
     client = network.client(attempts=1)
     with pytest.raises(ConnectionFailed, match="max number of clients"):
         network.wait(client.ping(), 1)
 
 
-def test_a_call_is_repeated_while_the_server_is_loading():
+def test_a_call_is_repeated_while_the_server_is_loading(network):
     answers = [b"-LOADING wait\r\n", b"-LOADING wait\r\n", b"$1\r\n1\r\n"]
-    network = Network()
     network.serve(server=ScriptedServer(lambda words: b"%0\r\n" if words[0] == b"HELLO" else answers.pop(0)))
     client = network.client()
     assert network.wait(client.get("a"), 3) == b"1"

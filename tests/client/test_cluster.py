@@ -171,6 +171,11 @@ def cluster(three_nodes):
     return three_nodes.network.cluster()
 
 
+@pytest.fixture
+def wait(three_nodes):
+    return three_nodes.network.wait
+
+
 def test_the_test_keys_belong_to_the_expected_nodes(three_nodes):
     assert {port: three_nodes.owners[key_slot(key.encode())] for port, key in KEYS.items()} == {p: p for p in KEYS}
     assert key_slot(b"123456789") == 0x31C3
@@ -187,8 +192,7 @@ def test_commands_are_sent_to_the_node_of_their_key(three_nodes, cluster):
     assert three_nodes.network.wait(cluster.ping()) in (b"PONG", {"127.0.0.1:7000": b"PONG"}, b"PONG")
 
 
-def test_commands_with_keys_of_several_slots_are_split(three_nodes, cluster):
-    wait = three_nodes.network.wait
+def test_commands_with_keys_of_several_slots_are_split(wait, cluster):
     assert wait(cluster.mset({"a": 1, "b": 2, "c": 3})) == b"OK"
     assert wait(cluster.mget("c", "x", "a", "b")) == [b"3", None, b"1", b"2"]
     assert wait(cluster.exists("a", "b", "nosuch")) == 2
@@ -202,8 +206,7 @@ def test_commands_with_keys_of_several_slots_are_split(three_nodes, cluster):
         wait(cluster.execute("MSET", "a", 1, "b"))
 
 
-def test_commands_about_the_whole_keyspace_are_sent_to_every_node(three_nodes, cluster):
-    wait = three_nodes.network.wait
+def test_commands_about_the_whole_keyspace_are_sent_to_every_node(wait, cluster):
     wait(cluster.mset({"a": 1, "b": 2, "c": 3}))
     assert wait(cluster.dbsize()) == 3
     assert sorted(wait(cluster.keys("*"))) == [b"a", b"b", b"c"]
@@ -238,8 +241,7 @@ def test_replies_of_several_nodes_are_combined_by_response_policy():
         combine("all_succeeded", {a: b"OK", b: failure})
 
 
-def test_a_moved_redirection_updates_the_slot_map(three_nodes, cluster):
-    wait = three_nodes.network.wait
+def test_a_moved_redirection_updates_the_slot_map(three_nodes, wait, cluster):
     wait(cluster.set("a", 1))
     three_nodes.owners[key_slot(b"a")] = 7000
     wait(cluster.set("a", 2))
@@ -249,8 +251,7 @@ def test_a_moved_redirection_updates_the_slot_map(three_nodes, cluster):
     assert three_nodes.nodes[7000].names().count(b"SET") == 2
 
 
-def test_an_ask_redirection_is_followed_once(three_nodes, cluster):
-    wait = three_nodes.network.wait
+def test_an_ask_redirection_is_followed_once(three_nodes, wait, cluster):
     three_nodes.moving[key_slot(b"a")] = 7001
     assert wait(cluster.set("a", 1)) == b"OK"
     assert three_nodes.nodes[7001].names()[-2:] == [b"ASKING", b"SET"]
@@ -287,8 +288,7 @@ def test_a_cluster_without_slots_raises_cluster_down():
             network.wait(call(network.cluster(failover_timeout=0.5)), 20)
 
 
-def test_calls_wait_until_another_node_serves_the_slots_of_a_failed_one(three_nodes, cluster):
-    wait = three_nodes.network.wait
+def test_calls_wait_until_another_node_serves_the_slots_of_a_failed_one(three_nodes, wait, cluster):
     wait(cluster.mset({"a": 1, "b": 2, "c": 3}))
     three_nodes.network.down.add(7002)
     three_nodes.network.cut(7002)
@@ -337,8 +337,7 @@ def test_replies_of_all_nodes_are_keyed_by_address(three_nodes, cluster):
     assert three_nodes.network.wait(pipe()) == replies
 
 
-def test_pipelines_span_nodes_and_transactions_use_one(three_nodes, cluster):
-    wait = three_nodes.network.wait
+def test_pipelines_span_nodes_and_transactions_use_one(three_nodes, wait, cluster):
 
     async def pipe() -> Any:
         async with cluster.pipeline() as pipe:
@@ -386,8 +385,7 @@ def test_watch_uses_the_node_of_its_keys(three_nodes, cluster):
         three_nodes.network.wait(cluster.transact(spoilt, "a", attempts=2))
 
 
-def test_subscribers_use_any_node_and_shard_subscribers_that_of_the_channel(three_nodes, cluster):
-    wait = three_nodes.network.wait
+def test_subscribers_use_any_node_and_shard_subscribers_that_of_the_channel(three_nodes, wait, cluster):
     news = cluster.subscriber()
     wait(news.subscribe("news"))
     port = three_nodes.network.alive()[-1].address.port
@@ -419,8 +417,7 @@ def test_closing_the_client_closes_all_connections(three_nodes, cluster):
         three_nodes.network.wait(cluster.refresh(), 1)
 
 
-def test_connections_to_removed_nodes_are_closed_and_calls_share_one_slot_map(three_nodes, cluster):
-    wait = three_nodes.network.wait
+def test_connections_to_removed_nodes_are_closed_and_calls_share_one_slot_map(three_nodes, wait, cluster):
     assert wait(gatherResults([cluster.get(key) for key in ("a", "b", "c")])) == [None, None, None]
     assert sum(node.names().count(b"CLUSTER") for node in three_nodes.nodes.values()) == 1
     three_nodes.owners = {slot: 7000 if port == 7002 else port for slot, port in three_nodes.owners.items()}

@@ -131,9 +131,13 @@ def test_methods_for_all_nodes_send_what_methods_for_one_node_send():
         assert found in ([{"a:1": [], "b:2": None}], [{"a:1": {}, "b:2": None}])
 
 
-@pytest.mark.parametrize("name", METHODS)
 @pytest.mark.parametrize("everything", [False, True], ids=["least", "most"])
-def test_a_method_sends_its_command(name, everything):
+def test_each_method_sends_its_command(everything):
+    for name in METHODS:
+        check_method(name, everything)
+
+
+def check_method(name, everything):
     command = COMMANDS[name]
     recorder = Recorder()
     method = getattr(recorder, name)
@@ -156,9 +160,9 @@ def test_a_method_sends_its_command(name, everything):
     words = recorder.words
     start = generator.full_name(command).upper().encode().split(b"|")
     assert words[: len(start)] == start
-    assert [number for number in numbers if number not in words] == []
+    assert [number for number in numbers if number not in words] == [], name
     if "*arguments" not in str(inspect.signature(method)):
-        assert len(words) >= command.min_arguments
+        assert len(words) >= command.min_arguments, name
 
 
 @pytest.mark.parametrize(

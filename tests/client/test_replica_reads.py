@@ -32,14 +32,18 @@ def client_that_reads(three_nodes: ThreeNodes, read_from: str, **changes: Any) -
     return cluster
 
 
+@pytest.fixture
+def cluster(three_nodes):
+    return client_that_reads(three_nodes, "replica")
+
+
 def test_read_from_primary_reads_only_from_the_primary(three_nodes):
     cluster = client_that_reads(three_nodes, "primary")
     assert three_nodes.network.wait(cluster.get("a")) == b"1"
     assert (reads(three_nodes.nodes[7002]), reads(three_nodes.nodes[7102])) == (1, 0)
 
 
-def test_read_from_replica_sends_readonly_and_leaves_writes_to_the_primary(three_nodes):
-    cluster = client_that_reads(three_nodes, "replica")
+def test_read_from_replica_sends_readonly_and_leaves_writes_to_the_primary(three_nodes, cluster):
     for _ in range(5):
         assert three_nodes.network.wait(cluster.get("a")) == b"1"
     assert (reads(three_nodes.nodes[7002]), reads(three_nodes.nodes[7102])) == (0, 5)
@@ -99,16 +103,14 @@ def test_a_failed_node_is_avoided_for_a_while_and_removed_nodes_are_forgotten():
     assert primary in {reading.choose(primary, [replica], 2.0) for _ in range(20)}
 
 
-def test_a_read_of_several_slots_is_split_between_replicas(three_nodes):
-    cluster = client_that_reads(three_nodes, "replica")
+def test_a_read_of_several_slots_is_split_between_replicas(three_nodes, cluster):
     three_nodes.network.wait(cluster.set("b", 2))
     assert three_nodes.network.wait(cluster.mget("a", "b")) == [b"1", b"2"]
     assert b"MGET" in three_nodes.nodes[7102].names()
     assert b"MGET" in three_nodes.nodes[7000].names()
 
 
-def test_blocking_commands_and_transactions_go_to_the_primary(three_nodes):
-    cluster = client_that_reads(three_nodes, "replica")
+def test_blocking_commands_and_transactions_go_to_the_primary(three_nodes, cluster):
 
     async def work() -> Any:
         async with cluster.transaction() as tx:
@@ -119,8 +121,7 @@ def test_blocking_commands_and_transactions_go_to_the_primary(three_nodes):
     assert b"GET" not in three_nodes.nodes[7102].names()
 
 
-def test_reads_go_to_the_primary_while_the_replica_is_down(three_nodes):
-    cluster = client_that_reads(three_nodes, "replica")
+def test_reads_go_to_the_primary_while_the_replica_is_down(three_nodes, cluster):
     three_nodes.network.down.add(7102)
     three_nodes.network.cut(7102)
     assert three_nodes.network.wait(cluster.get("a"), 1) == b"1"
@@ -134,8 +135,7 @@ def test_reads_go_to_the_primary_while_the_replica_is_down(three_nodes):
     assert reads(three_nodes.nodes[7102]) == 1
 
 
-def test_a_read_lost_with_its_replica_is_repeated_on_the_primary(three_nodes):
-    cluster = client_that_reads(three_nodes, "replica")
+def test_a_read_lost_with_its_replica_is_repeated_on_the_primary(three_nodes, cluster):
     three_nodes.network.wait(cluster.get("a"))
     three_nodes.network.frozen.add(7102)
     found = outcome(cluster.get("a"))
@@ -156,23 +156,20 @@ def test_a_read_lost_with_its_replica_is_repeated_on_the_primary(three_nodes):
     ],
     ids=["moved", "cluster-down", "loading", "primary-down"],
 )
-def test_the_primary_is_read_when_the_replica_refuses(three_nodes, refusal):
-    cluster = client_that_reads(three_nodes, "replica")
+def test_the_primary_is_read_when_the_replica_refuses(three_nodes, cluster, refusal):
     three_nodes.network.wait(cluster.get("a"))
     three_nodes.nodes[7102].refusals = [refusal + b"\r\n"]
     assert three_nodes.network.wait(cluster.get("a"), 1) == b"1"
     assert reads(three_nodes.nodes[7002]) == 1
 
 
-def test_an_error_reply_of_a_replica_is_returned(three_nodes):
-    cluster = client_that_reads(three_nodes, "replica")
+def test_an_error_reply_of_a_replica_is_returned(three_nodes, cluster):
     with pytest.raises(WrongType):
         three_nodes.network.wait(cluster.llen("a"))
     assert b"LLEN" not in three_nodes.nodes[7002].names()
 
 
-def test_the_connection_to_a_removed_replica_is_closed(three_nodes):
-    cluster = client_that_reads(three_nodes, "replica")
+def test_the_connection_to_a_removed_replica_is_closed(three_nodes, cluster):
     three_nodes.network.wait(cluster.get("a"))
     assert three_nodes.network.alive(7102)
     three_nodes.replicas.clear()
@@ -182,8 +179,7 @@ def test_the_connection_to_a_removed_replica_is_closed(three_nodes):
     assert three_nodes.network.wait(cluster.get("a")) == b"1"
 
 
-def test_closing_the_client_closes_connections_to_replicas(three_nodes):
-    cluster = client_that_reads(three_nodes, "replica")
+def test_closing_the_client_closes_connections_to_replicas(three_nodes, cluster):
     three_nodes.network.wait(cluster.get("a"))
     cluster.close()
     three_nodes.network.pump()

@@ -72,7 +72,6 @@ class ConnectedCluster(SimulatedCluster):
     def start_all(self) -> None:
         first, *others = self.machines
         self.start(first)
-        assert first.participant is not None
         views = {first.name: first.participant.view}
         for machine in others:
             machine.lives += 1

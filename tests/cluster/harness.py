@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
+from machines.engines import build_engine_quickly
 from miniredis.app.checklist import Checklist
 from miniredis.cluster.bus.codec import Decoder, encode
 from miniredis.cluster.cluster import Cluster
@@ -11,7 +12,6 @@ from miniredis.cluster.host import EngineEnvironment
 from miniredis.cluster.protocol.messages import Message
 from miniredis.cluster.protocol.node import ClusterNode, Link
 from miniredis.cluster.protocol.participant import Participant
-from miniredis.cluster.protocol.ranges import ranges_of
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.config.config import Config
 from miniredis.dispatch.roles import Replication
@@ -126,7 +126,7 @@ class MemoryNode:
         self.port = port
         config.assign("cluster-enabled", b"yes")
         config.assign("port", b"%d" % port)
-        self.server = MemoryServer(config, port)
+        self.server = MemoryServer(config, port, build=build_engine_quickly)
         self.server.clock.advance(1000)
         self.engine = self.server.engine
         self.replication = MemoryReplication()
@@ -221,7 +221,6 @@ class MemoryCluster:
 
     def _connect(self, link: MemoryLink) -> None:
         node = link.node
-        assert node is not None
         remote = self.nodes.get(node.bus_port - 10000)
         if link.is_closed:
             return
@@ -284,6 +283,3 @@ def alone(config: Config | None = None) -> MemoryNode:
     joined.run(3)
     assert node.view.is_up
     return node
-
-
-__all__ = ["MemoryCluster", "MemoryNode", "alone", "formed", "nodes_of", "quick_config", "ranges_of"]

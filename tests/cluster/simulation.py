@@ -44,7 +44,6 @@ class Rules:
         return AssertionError(f"{self.name}, {machine.events.now - START_MS:.0f} ms: node {machine.number} {what}")
 
     def look_at(self, machine: Machine) -> None:
-        assert machine.participant is not None
         view = machine.participant.view
         myself = view.myself
         life = (myself.id, machine.lives)
@@ -152,7 +151,6 @@ class SimulatedLink(Link):
 
     def _through_lines(self, message: Message) -> Message:
         """Lines contain neither zones nor secrets nor forgotten nodes."""
-        assert message.header is not None
         message.header.zone = None
         message.header.secret = b""
         decoded: Message | None = None
@@ -557,6 +555,5 @@ def run_seed(seed: int, faults_ms: float = 20_000) -> Outcome:
     cluster.heal()
     agreed_ms = cluster.time_to_agree()
     for machine in cluster.machines:
-        assert machine.participant is not None
         machine.participant.view._check()
     return Outcome(count, cluster.network.trace, cluster.network.messages, cluster.takeovers(), agreed_ms)

@@ -63,9 +63,7 @@ def test_a_vote_is_refused_with_its_reason() -> None:
 
 
 @pytest.mark.medium
-def test_an_election_without_a_majority_expires_and_is_repeated() -> None:
-    joined = formed(3, 1)
-    first, second, third, replica, *_ = nodes_of(joined)
+def test_an_election_without_a_majority_expires_and_is_repeated(first, second, replica, joined):
     first.is_down = True
     second.disk_fails = True
     joined.run(4)
@@ -79,18 +77,14 @@ def test_an_election_without_a_majority_expires_and_is_repeated() -> None:
     assert replica.view.myself.is_primary
 
 
-def test_a_replica_that_cannot_save_its_state_requests_no_votes() -> None:
-    joined = formed(3, 1)
-    first, second, _, replica, *_ = nodes_of(joined)
+def test_a_replica_that_cannot_save_its_state_requests_no_votes(first, replica, joined):
     first.is_down = True
     replica.disk_fails = True
     joined.run(5)
     assert not any(isinstance(message, VoteRequest) for message in replica.sent)
 
 
-def test_a_changed_address_of_a_node_reaches_the_others() -> None:
-    joined = formed(3, 1)
-    first, second, _, replica, *_ = nodes_of(joined)
+def test_a_changed_address_of_a_node_reaches_the_others(first, second, replica, joined):
     first.call("CONFIG", "SET", "cluster-announce-ip", "10.1.1.1")
     first.call("CONFIG", "SET", "cluster-announce-port", "9999")
     joined.run(2)
@@ -193,9 +187,7 @@ def test_slots_given_up_by_their_owner_can_be_claimed_by_any_node() -> None:
     assert second.view.owners[16383] is second.view.find(first.id)
 
 
-def test_a_replica_of_a_replica_follows_the_primary_directly() -> None:
-    joined = formed(3, 1)
-    first, second, _, replica, *_ = nodes_of(joined)
+def test_a_replica_of_a_replica_follows_the_primary_directly(first, second, replica, joined):
     head, better = replica.view.nodes[first.id], replica.view.nodes[second.id]
     replica.view.make_replica(head, better)
     replica.view.take_claims(better, 9, better.ranges)
@@ -279,9 +271,7 @@ def test_a_node_claims_or_imports_the_slots_of_keys_it_already_has() -> None:
     assert joined.nodes == {}
 
 
-def test_tls_replication_uses_the_tls_port_of_the_primary() -> None:
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
+def test_tls_replication_uses_the_tls_port_of_the_primary(first, replica):
     replica.engine.config.assign("tls-replication", b"yes")
     node = replica.view.nodes[first.id]
     node.tls_port = 7443
@@ -289,9 +279,7 @@ def test_tls_replication_uses_the_tls_port_of_the_primary() -> None:
     assert replica.replication.primary == ("127.0.0.1", 7443)
 
 
-def test_a_primary_with_only_a_tls_port_is_followed_there() -> None:
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
+def test_a_primary_with_only_a_tls_port_is_followed_there(first, replica):
     node = replica.view.nodes[first.id]
     node.port, node.tls_port = 0, 7443
     replica.engine.config.assign("tls-replication", b"yes")

@@ -20,8 +20,7 @@ def listed(node) -> dict[str, str]:
     return {each.kind.name: f"{each.cause} {each.remedy}" for each in node.engine.problems.listed()}
 
 
-def test_a_planned_failover_is_no_problem():
-    joined = formed(3, 1)
+def test_a_planned_failover_is_no_problem(joined):
     replica = nodes_of(joined)[3]
     replica.call("CLUSTER", "FAILOVER")
     joined.run(6)
@@ -63,18 +62,14 @@ def test_a_node_that_does_not_answer_is_listed_until_it_is_forgotten(wires, tmp_
 
 
 @pytest.mark.medium
-def test_a_replica_that_gets_no_votes_says_so():
-    joined = formed(3, 1)
-    first, second, third, replica, *_ = nodes_of(joined)
+def test_a_replica_that_gets_no_votes_says_so(first, second, third, replica, joined):
     first.is_down = second.disk_fails = third.disk_fails = True
     joined.run(15)
     assert "cluster_failover_stuck" in listed(replica)
     assert second.logged().count("could not be saved") == 1
 
 
-def test_all_nodes_know_when_too_few_primaries_can_vote():
-    joined = formed(3, 1)
-    first, second, third, *_ = nodes_of(joined)
+def test_all_nodes_know_when_too_few_primaries_can_vote(first, second, third, joined):
     for node, state in ((second, b"ok"), (third, b"fail")):
         node.disk_fails = True
         node.participant.save_now()

@@ -31,6 +31,7 @@ def test_equal_seeds_give_equal_runs() -> None:
     assert run_seed(3, 10_000).trace != run_seed(4, 10_000).trace
 
 
+@pytest.mark.medium
 def test_a_failed_primary_is_replaced_within_two_node_timeouts() -> None:
     for seed in range(10):
         cluster = SimulatedCluster(f"failover {seed}", 6, 2, 2000)
@@ -69,5 +70,4 @@ def test_an_isolated_primary_stops_soon_after_the_node_timeout() -> None:
         cluster.network.cut = {(0, other) for other in others} | {(other, 0) for other in others}
         cluster.run(2600)
         isolated = cluster.machines[0].participant
-        assert isolated is not None
         assert not isolated.view.is_up, seed

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from miniredis.data_folder.disk import Disk
-from persistence.harness import DiskServer
+from persistence.harness import DiskServer, FaultyDisk
 
 
 @pytest.fixture
@@ -28,6 +28,21 @@ def start(tmp_path: Path) -> Iterator[Callable[..., DiskServer]]:
         server.disk = Disk()
         server.persistence.rewriter.cancel()
         server.persistence.snapshots.cancel()
+
+
+@pytest.fixture
+def disk():
+    return FaultyDisk()
+
+
+@pytest.fixture
+def server(start, disk):
+    return start(disk)
+
+
+@pytest.fixture
+def client(server):
+    return server.client()
 
 
 @pytest.fixture(autouse=True)

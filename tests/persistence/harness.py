@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from random import Random
 
+from machines.engines import build_engine_quickly
 from miniredis.config.config import Config
 from miniredis.config.reader import read_lines
 from miniredis.data_folder.disk import Disk
@@ -139,7 +140,7 @@ class DiskServer(MemoryServer):
                 config.load(read_lines(f"{name.replace('_', '-')} {value}".encode()))
             else:
                 config.assign(name.replace("_", "-"), value.encode())
-        super().__init__(config)
+        super().__init__(config, build=build_engine_quickly)
         self.set_wall_ms(time.time_ns() // 1_000_000)
         self.folder = folder
         self.disk = disk or Disk()
@@ -224,6 +225,16 @@ class DiskServer(MemoryServer):
                 time.sleep(0.002)
             self.persistence.poll()
 
+    def finish(self, command: str) -> None:
+        """Run a command, and the child that it starts."""
+        self.client().run(command)
+        self.wait_for_child()
+
+    def poll_and_wait(self, seconds: float = 0.1) -> None:
+        """Run the periodic work, and the child that it starts."""
+        self.poll(seconds)
+        self.wait_for_child()
+
     def client(self) -> DiskClient:
         return DiskClient(self)
 
@@ -241,6 +252,10 @@ Start = Callable[..., DiskServer]
 class DiskClient(MemoryClient):
     def run(self, text: str) -> bytes:
         return self.call(*text.encode().split())
+
+    def run_all(self, *lines: str) -> bytes:
+        """The last reply."""
+        return [self.run(line) for line in lines][-1]
 
 
 FILL = [

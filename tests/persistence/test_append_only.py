@@ -14,7 +14,7 @@ from miniredis.formats.aof import checksum_line, encode_command
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.manifest import HISTORY, ManifestEntry, parse_manifest
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskServer, FaultyDisk, Start, fill, only_the
+from persistence.harness import DiskServer, Start, fill, only_the
 
 
 @pytest.fixture
@@ -31,6 +31,11 @@ def check(folder: Path) -> bytes:
     return subprocess.run(["redis-check-aof", manifest], capture_output=True, check=False).stdout
 
 
+@pytest.fixture
+def server(start, disk):
+    return start(disk, appendonly="yes")
+
+
 @pytest.mark.parametrize("policy", ["always", "everysec", "no"])
 @pytest.mark.parametrize("checksums", ["yes", "no"])
 @pytest.mark.external
@@ -39,8 +44,7 @@ def test_the_log_restores_all_data(start: Start, folder: Path, policy: str, chec
     server = start(**options)
     fill(server)
     client = server.client()
-    for line in ("MULTI", "SET a 1", "INCR a", "EXEC", "EXPIRE a 1000", "DEL list"):
-        client.run(line)
+    client.run_all("MULTI", "SET a 1", "INCR a", "EXEC", "EXPIRE a 1000", "DEL list")
     assert server.persistence.log.flush()
     text = increment(folder).read_bytes()
     assert text.count(b"MULTI") == text.count(b"EXEC") == 1
@@ -59,8 +63,7 @@ def test_a_new_log_has_a_base_an_increment_and_a_manifest(start: Start, folder: 
     assert names == ["appendonly.aof.1.base.rdb", "appendonly.aof.1.incr.aof", "appendonly.aof.manifest"]
 
 
-def test_appendfsync_always_replies_after_the_sync(start: Start) -> None:
-    disk = FaultyDisk()
+def test_appendfsync_always_replies_after_the_sync(start, disk):
     server = start(disk, appendonly="yes", appendfsync="always")
     server.keeps_threads = True
     first, second, reader = server.client(), server.client(), server.client()
@@ -92,18 +95,14 @@ def test_appendfsync_always_holds_a_late_reply_behind_a_held_one(start: Start) -
     worker = server.client()
     worker.send(b"SET a 1\r\nBLPOP jobs 0\r\n")
     server.client().run("RPUSH jobs first")
-    assert server.persistence.log is not None
     assert worker.session.connection.ticket == server.persistence.log.appended
     server.run_threads()
     server.run_woken()
     assert b"first" in worker.received()
 
 
-def test_appendfsync_everysec_replies_after_the_write_and_syncs_every_second(start: Start) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
+def test_appendfsync_everysec_replies_after_the_write_and_syncs_every_second(client, server):
     server.keeps_threads = True
-    client = server.client()
     server.poll(2)
     assert client.run("SET a 1") == b"+OK\r\n"
     assert not server.threads
@@ -139,10 +138,7 @@ def test_no_appendfsync_on_rewrite_delays_syncs(start: Start) -> None:
 
 
 @pytest.mark.external
-def test_a_full_disk_refuses_writes_until_there_is_space(start: Start, folder: Path) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
-    client = server.client()
+def test_a_full_disk_refuses_writes_until_there_is_space(start, client, server, disk, folder):
     client.run("SET a 1")
     disk.fails = lambda number, name: name == "write"
     assert client.run("SET b 1") == b"+OK\r\n"
@@ -159,8 +155,7 @@ def test_a_full_disk_refuses_writes_until_there_is_space(start: Start, folder: P
 
 
 @pytest.mark.parametrize("checksums", ["yes", "no"])
-def test_a_partly_written_batch_is_completed_first(start: Start, folder: Path, checksums: str) -> None:
-    disk = FaultyDisk()
+def test_a_partly_written_batch_is_completed_first(start, disk, folder, checksums):
     server = start(disk, appendonly="yes", aof_checksum=checksums)
     client = server.client()
     disk.fails = lambda number, name: name in ("write", "truncate")
@@ -180,15 +175,12 @@ def test_a_partly_written_batch_is_completed_first(start: Start, folder: Path, c
 
 
 @pytest.mark.external
-def test_commands_logged_after_a_partly_written_batch_follow_it(start: Start, folder: Path) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
+def test_commands_logged_after_a_partly_written_batch_follow_it(start, server, disk, folder):
     disk.fails = lambda number, name: name in ("write", "truncate")
     if disk.log.count("write") % 2:
         disk.log.append("write")
     server.client().run("SET b 1")
     log = server.persistence.log
-    assert log is not None
     log.append(0, [b"SET", b"expired", b"1"], None)
     server.poll()
     disk.fails = lambda number, name: False
@@ -198,10 +190,7 @@ def test_commands_logged_after_a_partly_written_batch_follow_it(start: Start, fo
     assert b"is valid" in check(folder)
 
 
-def test_after_a_failed_sync_writes_are_refused_until_new_files_are_synced(start: Start) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
-    client = server.client()
+def test_after_a_failed_sync_writes_are_refused_until_new_files_are_synced(start, client, server, disk):
     client.run("SET a 1")
     disk.fails = lambda number, name: name == "sync"
     server.poll(2)
@@ -211,15 +200,13 @@ def test_after_a_failed_sync_writes_are_refused_until_new_files_are_synced(start
     server.poll(0.1)
     assert client.run("SET b 1").startswith(b"-MISCONF")
     for _ in range(100):
-        server.poll(10)
-        server.wait_for_child()
+        server.poll_and_wait(10)
     assert client.run("SET b 1") == b"+OK\r\n"
     assert start(appendonly="yes").digest() == server.digest()
 
 
 @pytest.mark.parametrize("kind", ["write", "sync"])
-def test_appendfsync_always_stops_the_server_when_the_log_cannot_be_written(start: Start, kind: str) -> None:
-    disk = FaultyDisk()
+def test_appendfsync_always_stops_the_server_when_the_log_cannot_be_written(start, disk, kind):
     server = start(disk, appendonly="yes", appendfsync="always")
     client = server.client()
     assert client.run("SET a 1") == b"+OK\r\n"
@@ -228,13 +215,11 @@ def test_appendfsync_always_stops_the_server_when_the_log_cannot_be_written(star
     assert "when the AOF fsync policy is 'always'" in server.fatal
     server.persistence.stop(False)
     log = server.persistence.log
-    assert log is not None
     log.close()
     assert client.received() == b""
 
 
-def test_appendfsync_always_stops_the_server_when_the_previous_file_cannot_be_synced(start: Start) -> None:
-    disk = FaultyDisk()
+def test_appendfsync_always_stops_the_server_when_the_previous_file_cannot_be_synced(start, disk):
     server = start(disk, appendonly="yes", appendfsync="always")
     server.keeps_threads = True
     client = server.client()
@@ -247,15 +232,11 @@ def test_appendfsync_always_stops_the_server_when_the_previous_file_cannot_be_sy
 
 
 @pytest.mark.medium
-def test_a_rewrite_started_before_a_failed_sync_does_not_allow_writes_again(start: Start) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
-    client = server.client()
+def test_a_rewrite_started_before_a_failed_sync_does_not_allow_writes_again(start, client, server, disk):
     client.run("BGREWRITEAOF")
     assert client.run("SET a 1") == b"+OK\r\n"
     disk.fails = lambda number, name: name == "sync"
     server.advance(2)
-    assert server.persistence.log is not None
     server.persistence.log.tick()
     disk.fails = lambda number, name: False
     while server.persistence.rewriter.rewrites == 0:
@@ -268,10 +249,7 @@ def test_a_rewrite_started_before_a_failed_sync_does_not_allow_writes_again(star
 
 
 @pytest.mark.medium
-def test_a_rewrite_is_retried_at_once_while_a_failed_sync_refuses_writes(start: Start) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
-    client = server.client()
+def test_a_rewrite_is_retried_at_once_while_a_failed_sync_refuses_writes(client, server, disk):
     client.run("SET a 1")
     disk.fails = lambda number, name: name in ("sync", "write")
     server.poll(2)
@@ -280,15 +258,11 @@ def test_a_rewrite_is_retried_at_once_while_a_failed_sync_refuses_writes(start: 
         server.poll(1)
     server.wait_for_child()
     disk.fails = lambda number, name: False
-    server.poll(0.1)
-    server.wait_for_child()
+    server.poll_and_wait(0.1)
     assert client.run("SET b 1") == b"+OK\r\n"
 
 
-def test_a_failed_stop_leaves_the_log_open(start: Start, tmp_path: Path) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
-    client = server.client()
+def test_a_failed_stop_leaves_the_log_open(start, client, server, disk, tmp_path):
     (tmp_path / "dump.rdb").mkdir()
     assert not server.persistence.stop(True)
     assert client.run("SET a 1") == b"+OK\r\n"
@@ -300,26 +274,20 @@ def test_a_failed_stop_leaves_the_log_open(start: Start, tmp_path: Path) -> None
     assert start(appendonly="yes").digest() == server.digest()
 
 
-def test_a_failed_sync_prevents_the_stop_until_the_log_is_rewritten(start: Start) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
+def test_a_failed_sync_prevents_the_stop_until_the_log_is_rewritten(start, server, disk):
     server.client().run("SET a 1")
     disk.fails = lambda number, name: name == "sync"
     assert not server.persistence.stop(False)
     disk.fails = lambda number, name: False
     assert not server.persistence.stop(False)
-    server.poll()
-    server.wait_for_child()
+    server.poll_and_wait()
     assert server.persistence.stop(False)
     assert start(appendonly="yes").digest() == server.digest()
 
 
 @pytest.mark.medium
-def test_the_name_of_a_base_is_never_reused(start: Start, folder: Path) -> None:
+def test_the_name_of_a_base_is_never_reused(start, client, server, disk, folder):
     """The manifest may be on the disk although syncing its directory failed."""
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
-    client = server.client()
     client.run("INCR n")
     client.run("BGREWRITEAOF")
     client.run("INCR n")
@@ -340,15 +308,12 @@ def test_the_name_of_a_base_is_never_reused(start: Start, folder: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_log_cut_at_any_byte_loads_its_whole_records(start: Start, folder: Path) -> None:
-    server = start(appendonly="yes")
-    client = server.client()
+def test_a_log_cut_at_any_byte_loads_its_whole_records(start, client, server, folder):
     prefixes = [(increment(folder).stat().st_size, server.digest())]
     for line in ("SET a 1", "SET b 2", "DEL a"):
         client.run(line)
         prefixes.append((increment(folder).stat().st_size, server.digest()))
-    for line in ("MULTI", "SET a 5", "INCR a", "EXEC"):
-        client.run(line)
+    client.run_all("MULTI", "SET a 5", "INCR a", "EXEC")
     prefixes.append((increment(folder).stat().st_size, server.digest()))
     text = increment(folder).read_bytes()
     for place in range(len(text) + 1):
@@ -384,8 +349,7 @@ def test_aof_load_corrupt_tail_max_size_allows_cutting_a_damaged_tail(start: Sta
 
 
 @pytest.mark.slow
-def test_flipped_bits_in_the_log_are_detected(start: Start, folder: Path) -> None:
-    server = start(appendonly="yes")
+def test_flipped_bits_in_the_log_are_detected(start, server, folder):
     fill(server)
     server.persistence.stop(False)  # the last commands get their checksum only now
     digest = server.digest()
@@ -478,18 +442,14 @@ def test_a_base_of_commands_contains_functions(start: Start, folder: Path) -> No
     server = start(appendonly="yes", aof_use_rdb_preamble="no", aof_checksum="no")
     server.engine.scripting.functions = None
     server.persistence.snapshots.functions.load([b"#!lua name=l"])
-    server.client().run("BGREWRITEAOF")
-    server.wait_for_child()
+    server.finish("BGREWRITEAOF")
     expected = encode_command([b"FUNCTION", b"LOAD", b"#!lua name=l"])
     assert (folder / "appendonly.aof.2.base.aof").read_bytes() == expected
 
 
 @pytest.mark.medium
-def test_the_files_of_a_rewrite_are_synced_in_the_thread(start: Start, folder: Path) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
+def test_the_files_of_a_rewrite_are_synced_in_the_thread(start, client, server, disk, folder):
     server.keeps_threads = True
-    client = server.client()
     client.run("SET a 1")
     disk.log.clear()
     assert client.run("BGREWRITEAOF") == b"+Background append only file rewriting started\r\n"
@@ -510,12 +470,8 @@ def test_the_files_of_a_rewrite_are_synced_in_the_thread(start: Start, folder: P
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("when", [0, 1])
-def test_stopping_and_turning_the_log_off_wait_for_the_files_of_a_rewrite(
-    start: Start, folder: Path, when: int
-) -> None:
-    server = start(appendonly="yes")
+def test_stopping_and_turning_the_log_off_wait_for_the_files_of_a_rewrite(start, client, server, folder, when):
     server.keeps_threads = True
-    client = server.client()
     client.run("SET a 1")
     client.run("BGREWRITEAOF")
     if when == 1:
@@ -548,9 +504,7 @@ def test_a_base_started_without_a_log_is_not_used_for_a_new_log(start: Start) ->
     assert start(appendonly="yes").digest() == server.digest()
 
 
-def test_functions_and_writes_of_scripts_are_restored_from_the_log(start: Start, folder: Path) -> None:
-    server = start(appendonly="yes")
-    client = server.client()
+def test_functions_and_writes_of_scripts_are_restored_from_the_log(start, client, server, folder):
     client.call(b"FUNCTION", b"LOAD", b"#!lua name=l\nredis.register_function('f', function() return 7 end)")
     client.call(b"FUNCTION", b"LOAD", b"#!lua name=m\nredis.register_function('g', function() return 8 end)")
     client.call(b"EVAL", b"redis.call('set', 'a', 1) redis.call('incr', 'a')", b"0")
@@ -560,16 +514,12 @@ def test_functions_and_writes_of_scripts_are_restored_from_the_log(start: Start,
     assert again.digest() == server.digest()
     assert again.client().run("FCALL f 0") == b":7\r\n"
     assert again.client().run("FCALL g 0") == b"-ERR Function not found\r\n"
-    again.client().run("BGREWRITEAOF")
-    again.wait_for_child()
+    again.finish("BGREWRITEAOF")
     assert start(appendonly="yes").client().run("FCALL f 0") == b":7\r\n"
 
 
 @pytest.mark.slow
-def test_a_failure_at_any_step_of_a_rewrite_loses_nothing(start: Start, folder: Path) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
-    client = server.client()
+def test_a_failure_at_any_step_of_a_rewrite_loses_nothing(start, client, server, disk, folder):
     failing = 0
     while True:
         failing += 1
@@ -582,8 +532,7 @@ def test_a_failure_at_any_step_of_a_rewrite_loses_nothing(start: Start, folder: 
         done = disk.operations < failing
         disk.fails = lambda number, name: False
         for _ in range(3):
-            server.poll(4000)
-            server.wait_for_child()
+            server.poll_and_wait(4000)
         client.run("SET after 1")
         server.poll(2)
         again = start(appendonly="yes")
@@ -637,9 +586,8 @@ def test_files_of_an_interrupted_rewrite_are_removed(start: Start, folder: Path)
     assert b"gone" in manifest.read_bytes()
 
 
-def test_files_unknown_to_a_manifest_without_a_checksum_are_kept(start: Start, folder: Path) -> None:
+def test_files_unknown_to_a_manifest_without_a_checksum_are_kept(start, server, folder):
     """An incomplete manifest may have lost their names."""
-    server = start(appendonly="yes")
     server.client().run("SET a 1")
     manifest = folder / "appendonly.aof.manifest"
     whole = manifest.read_bytes()
@@ -696,14 +644,12 @@ def test_config_set_appendonly_turns_the_log_on_and_off(start: Start, folder: Pa
     assert client.run("CONFIG SET appendonly no") == b"+OK\r\n"
     assert client.run("CONFIG SET appendonly yes") == b"+OK\r\n"
     server.wait_for_child()
-    server.poll()
-    server.wait_for_child()
+    server.poll_and_wait()
     assert start(appendonly="yes").digest() == server.digest()
     assert server.persistence.stop(None)
 
 
-def test_appendonly_stays_off_when_the_log_cannot_be_opened(start: Start) -> None:
-    disk = FaultyDisk()
+def test_appendonly_stays_off_when_the_log_cannot_be_opened(start, disk):
     server = start(disk)
     disk.fails = lambda number, name: name == "open"
     assert server.client().run("CONFIG SET appendonly yes").startswith(b"-ERR CONFIG SET failed")
@@ -715,19 +661,14 @@ def test_appendonly_stays_off_when_the_log_cannot_be_opened(start: Start) -> Non
 def test_bgrewriteaof_without_a_log_writes_a_base(start: Start, folder: Path) -> None:
     server = start()
     fill(server)
-    server.client().run("BGREWRITEAOF")
-    server.wait_for_child()
+    server.finish("BGREWRITEAOF")
     assert start(appendonly="yes").digest() == server.digest()
 
 
-def test_bgrewriteaof_in_a_transaction_is_scheduled(start: Start) -> None:
-    server = start(appendonly="yes")
-    client = server.client()
-    for line in ("MULTI", "BGREWRITEAOF"):
-        client.run(line)
+def test_bgrewriteaof_in_a_transaction_is_scheduled(client, server):
+    client.run_all("MULTI", "BGREWRITEAOF")
     assert client.run("EXEC") == b"*1\r\n+Background append only file rewriting scheduled\r\n"
-    server.poll()
-    server.wait_for_child()
+    server.poll_and_wait()
     assert server.persistence.rewriter.rewrites == 1
 
 
@@ -737,23 +678,18 @@ def test_bgrewriteaof_is_refused_without_memory_for_a_child(start: Start, monkey
     assert server.client().run("BGREWRITEAOF").startswith(b"-ERR Can't execute an AOF background rewriting")
 
 
-def test_stopping_writes_the_rest_of_the_log(start: Start) -> None:
-    disk = FaultyDisk()
-    server = start(disk, appendonly="yes")
-    client = server.client()
+def test_stopping_writes_the_rest_of_the_log(start, client, server, disk):
     disk.fails = lambda number, name: name == "write"
     client.run("SET a 1")
     disk.fails = lambda number, name: False
     client.run("BGREWRITEAOF")
     assert server.persistence.stop(None)
-    assert server.persistence.log is not None
     server.persistence.log.close()
     server.persistence.log.tick()
     assert start(appendonly="yes").digest() == server.digest()
 
 
-def test_clients_get_loading_while_debug_loadaof_runs_a_slow_script(start: Start, folder: Path) -> None:
-    server = start(appendonly="yes")
+def test_clients_get_loading_while_debug_loadaof_runs_a_slow_script(server, folder):
     client, other, engine = server.client(), server.client(), server.engine
     engine.time.monotonic_ns = partial(next, count(engine.time.monotonic_ns(), 10**9))
     with increment(folder).open("ab") as log:
@@ -765,10 +701,8 @@ def test_clients_get_loading_while_debug_loadaof_runs_a_slow_script(start: Start
     assert other.run("PING") == b"+PONG\r\n"
 
 
-def test_debug_loadaof_loads_the_log_again(start: Start, folder: Path) -> None:
-    server = start(appendonly="yes")
+def test_debug_loadaof_loads_the_log_again(start, client, server, folder):
     fill(server)
-    client = server.client()
     before = server.digest()
     size = increment(folder).stat().st_size
     assert client.run("DEBUG LOADAOF") == b"+OK\r\n"
@@ -782,9 +716,7 @@ def test_debug_loadaof_loads_the_log_again(start: Start, folder: Path) -> None:
     assert client.run("DEBUG LOADAOF").startswith(b"-ERR Error trying to load the AOF files")
 
 
-def test_a_replica_hides_expired_keys_after_debug_loadaof(start: Start) -> None:
-    server = start(appendonly="yes")
-    client = server.client()
+def test_a_replica_hides_expired_keys_after_debug_loadaof(client, server):
     client.run("SET a 1 PX 1000")
     server.engine.role.is_replica = True
     assert client.run("DEBUG LOADAOF") == b"+OK\r\n"
@@ -792,9 +724,7 @@ def test_a_replica_hides_expired_keys_after_debug_loadaof(start: Start) -> None:
     assert client.run("GET a") == b"$-1\r\n"
 
 
-def test_an_expired_key_is_logged_as_one_deletion(start: Start, folder: Path) -> None:
-    server = start(appendonly="yes")
-    client = server.client()
+def test_an_expired_key_is_logged_as_one_deletion(client, server, folder):
     client.run("SET a 1 PX 100")
     server.advance(1)
     assert client.run("GET a") == b"$-1\r\n"
@@ -809,8 +739,7 @@ def test_a_changed_dir_applies_when_the_log_is_turned_on_again(start: Start, tmp
     other.mkdir()
     assert client.run(f"CONFIG SET dir {other}") == b"+OK\r\n"
     client.run("SET a 1")
-    client.run("BGREWRITEAOF")
-    server.wait_for_child()
+    server.finish("BGREWRITEAOF")
     assert start(appendonly="yes").digest() == server.digest()
     client.run("CONFIG SET appendonly no")
     client.run("CONFIG SET appendonly yes")
@@ -818,9 +747,7 @@ def test_a_changed_dir_applies_when_the_log_is_turned_on_again(start: Start, tmp
     assert DiskServer(other, appendonly="yes").load().digest() == server.digest()
 
 
-def test_checksums_of_small_commands_add_at_most_5_percent(start: Start, folder: Path) -> None:
-    server = start(appendonly="yes")
-    client = server.client()
+def test_checksums_of_small_commands_add_at_most_5_percent(client, server, folder):
     plain = b"".join(encode_command([b"SET", b"k%d" % number, b"v"]) for number in range(2000))
     for number in range(2000):
         client.run(f"SET k{number} v")
@@ -832,9 +759,8 @@ def test_checksums_of_small_commands_add_at_most_5_percent(start: Start, folder:
     assert text.count(b"#CRC64:") > 20
 
 
-def test_a_log_file_can_be_sent_to_a_server_as_commands(start: Start, folder: Path) -> None:
+def test_a_log_file_can_be_sent_to_a_server_as_commands(server, folder):
     """As `redis-cli --pipe < FILE` does."""
-    server = start(appendonly="yes")
     for number in range(200):
         server.client().run(f"SET k{number} v")
     server.persistence.stop(False)
@@ -846,9 +772,7 @@ def test_a_log_file_can_be_sent_to_a_server_as_commands(start: Start, folder: Pa
     assert other.run("DBSIZE") == b":200\r\n"
 
 
-def test_a_pause_adds_a_checksum_to_the_end_of_the_log(start: Start, folder: Path) -> None:
-    server = start(appendonly="yes")
-    client = server.client()
+def test_a_pause_adds_a_checksum_to_the_end_of_the_log(client, server, folder):
     client.run("SET long " + "x" * 5000)
     client.run("SET short 1")
     assert not increment(folder).read_bytes().endswith(b"\r\n#CRC64:")

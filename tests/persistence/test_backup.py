@@ -50,11 +50,9 @@ def test_a_backup_contains_everything_written_before_its_seal(
     server.wait_for_child()
     assert status(client)[b"state"] == b"incrementing"
     assert files(client) == ["appendonly.aof.1.base.rdb"]
-    for line in ("MULTI", "INCR during", "SADD more a", "EXEC", "DEL list"):
-        client.run(line)
+    client.run_all("MULTI", "INCR during", "SADD more a", "EXEC", "DEL list")
     if appendonly == "yes":
-        client.run("BGREWRITEAOF")
-        server.wait_for_child()
+        server.finish("BGREWRITEAOF")
     digest = server.digest()
     assert client.run("BACKUP SEAL") == OK
     client.run("SET after 1")
@@ -72,8 +70,7 @@ def test_preload_file_loads_the_named_files_at_the_start(start: Start, tmp_path:
     server = start(appendonly="yes")
     fill(server)
     client = server.client()
-    client.run("BACKUP START")
-    server.wait_for_child()
+    server.finish("BACKUP START")
     client.run("SET late 1")
     digest = server.digest()
     client.run("BACKUP SEAL")
@@ -102,34 +99,25 @@ def test_an_invalid_preload_file_stops_the_start(start: Start, tmp_path: Path, v
 
 
 @pytest.mark.medium
-def test_a_backup_waits_for_another_child_process(start: Start) -> None:
-    server = start()
-    client = server.client()
+def test_a_backup_waits_for_another_child_process(client, server):
     client.run("SET a 1")
     client.run("BGSAVE")
     assert client.run("BACKUP START") == OK
     assert status(client)[b"state"] == b"pending"
     assert b"backup_in_progress:1" in client.run("INFO persistence")
     server.wait_for_child()
-    server.poll()
-    server.wait_for_child()
+    server.poll_and_wait()
     assert status(client)[b"state"] == b"incrementing"
 
 
-def test_a_backup_contains_a_transaction_once(start: Start, tmp_path: Path) -> None:
-    server = start()
-    client = server.client()
-    for line in ("MULTI", "INCR a", "BACKUP START", "INCR a", "EXEC"):
-        client.run(line)
-    server.poll()
-    server.wait_for_child()
+def test_a_backup_contains_a_transaction_once(client, server, tmp_path):
+    client.run_all("MULTI", "INCR a", "BACKUP START", "INCR a", "EXEC")
+    server.poll_and_wait()
     client.run("BACKUP SEAL")
     assert restored(tmp_path / "backupdir", tmp_path).connect().call(b"GET", b"a") == b"$1\r\n2\r\n"
 
 
-def test_backup_abort_removes_the_files(start: Start, tmp_path: Path) -> None:
-    server = start()
-    client = server.client()
+def test_backup_abort_removes_the_files(client, server, tmp_path):
     assert client.run("BACKUP ABORT") == b"-ERR No backup to abort: its state is idle\r\n"
     assert client.run("BACKUP SEAL") == b"-ERR No backup to seal: its state is idle\r\n"
     assert client.run("BACKUP CLEANUP") == b"-ERR No backup to clean up: its state is idle\r\n"
@@ -146,8 +134,7 @@ def test_backup_abort_removes_the_files(start: Start, tmp_path: Path) -> None:
 
 def test_a_backup_can_be_cleaned_up_right_after_its_failure(start: Start, tmp_path: Path) -> None:
     client = (server := start()).client()
-    client.run("BACKUP START")
-    server.wait_for_child()
+    server.finish("BACKUP START")
     next(tmp_path.glob("backupdir/*.incr.aof")).unlink()
     server.keeps_threads = True
     assert client.run("BACKUP SEAL").startswith(b"-ERR Can't seal")
@@ -164,12 +151,10 @@ def test_a_backup_is_refused_in_a_directory_with_other_files(start: Start, tmp_p
     assert status(client)[b"state"] == b"idle"
 
 
-def test_a_full_disk_fails_the_backup_and_not_the_server(start: Start, tmp_path: Path) -> None:
-    disk = FaultyDisk()
+def test_a_full_disk_fails_the_backup_and_not_the_server(start, disk, tmp_path):
     server = start(disk, appendfsync="always")
     client = server.client()
-    client.run("BACKUP START")
-    server.wait_for_child()
+    server.finish("BACKUP START")
     disk.fails = lambda number, name: name == "write"
     assert client.run("SET a 1") == OK
     server.poll()
@@ -180,8 +165,7 @@ def test_a_full_disk_fails_the_backup_and_not_the_server(start: Start, tmp_path:
 def test_backup_sealed_ttl_deletes_a_sealed_backup(start: Start, tmp_path: Path) -> None:
     server = start(backup_sealed_ttl="10")
     client = server.client()
-    client.run("BACKUP START")
-    server.wait_for_child()
+    server.finish("BACKUP START")
     client.run("BACKUP SEAL")
     assert client.run("BACKUP START") == b"-ERR A sealed backup exists, use BACKUP CLEANUP first\r\n"
     server.poll(5)
@@ -190,8 +174,7 @@ def test_backup_sealed_ttl_deletes_a_sealed_backup(start: Start, tmp_path: Path)
     assert status(client)[b"state"] == b"idle" and os.listdir(tmp_path / "backupdir") == []
 
 
-def test_stopping_the_server_removes_an_unfinished_backup(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_stopping_the_server_removes_an_unfinished_backup(server, tmp_path):
     server.client().run("BACKUP START")
     assert server.persistence.stop(False)
     assert os.listdir(tmp_path / "backupdir") == []
@@ -200,8 +183,7 @@ def test_stopping_the_server_removes_an_unfinished_backup(start: Start, tmp_path
 @pytest.mark.parametrize("failing", ["write", "sync", "rename"])
 def test_a_backup_whose_seal_meets_a_disk_error_has_failed(start, tmp_path, failing):
     client = (server := start(disk := FaultyDisk(), forkless_policy="prefer-forkless")).client()
-    client.run("BACKUP START")
-    server.wait_for_child()
+    server.finish("BACKUP START")
     assert client.run("BACKUP CLEANUP").startswith(b"-ERR")
     disk.fails = lambda number, name: name == failing
     client.run("SET a 1")
@@ -224,10 +206,8 @@ def test_a_backup_without_a_base_fails_and_leaves_no_file(start, tmp_path, monke
 
 def test_a_backup_is_sealed_within_a_transaction(start):
     client = (server := start(forkless_policy="prefer-forkless")).client()
-    client.run("BACKUP START")
-    server.wait_for_child()
-    for line in ("INCR n", "MULTI", "BACKUP SEAL", "BACKUP STATUS"):
-        client.run(line)
+    server.finish("BACKUP START")
+    client.run_all("INCR n", "MULTI", "BACKUP SEAL", "BACKUP STATUS")
     assert b"sealed" in client.run("EXEC")
     assert client.run("BACKUP ABORT").startswith(b"-ERR")
     assert start(appendonly="yes", appenddirname="backupdir").client().run("GET n") == b"$1\r\n1\r\n"

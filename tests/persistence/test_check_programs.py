@@ -28,8 +28,7 @@ def log(*words: str) -> tuple[int, str]:
     return check_aof.run(words, lines.append), "\n".join(lines)
 
 
-def test_check_rdb_describes_a_file_and_finds_damage(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_check_rdb_describes_a_file_and_finds_damage(server, tmp_path):
     fill(server)
     server.client().run("SAVE")
     path = tmp_path / "dump.rdb"
@@ -108,8 +107,7 @@ def test_check_aof_refuses_a_time_that_the_log_does_not_reach(
     server = start(appendonly="yes", aof_timestamp_enabled=stamps, aof_use_rdb_preamble=preamble)
     moment = server.persistence.engine.keyspace.now_ms // 1000
     server.advance(10)
-    server.client().run("BGREWRITEAOF")
-    server.wait_for_child()
+    server.finish("BGREWRITEAOF")
     server.advance(10)
     server.client().run("SET later 1")
     status, text = log("--truncate-to-timestamp", str(moment), str(tmp_path / "appendonlydir" / named))
@@ -155,8 +153,7 @@ def test_renewed_checksums_keep_the_form_of_the_first_release(tmp_path: Path) ->
 def test_check_aof_finds_an_incomplete_base(start: Start, tmp_path: Path) -> None:
     server = start(appendonly="yes", aof_use_rdb_preamble="no")
     fill(server)
-    server.client().run("BGREWRITEAOF")
-    server.wait_for_child()
+    server.finish("BGREWRITEAOF")
     folder = tmp_path / "appendonlydir"
     manifest = str(folder / "appendonly.aof.manifest")
     assert log(manifest)[0] == 0
@@ -180,8 +177,7 @@ def test_check_aof_cuts_only_the_last_file(tmp_path: Path) -> None:
     assert log("--fix", str(manifest))[0] == 1
 
 
-def test_check_aof_accepts_a_log_with_an_rdb_preamble(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_check_aof_accepts_a_log_with_an_rdb_preamble(server, tmp_path):
     fill(server)
     server.client().run("SAVE")
     path = tmp_path / "log.aof"

@@ -9,14 +9,16 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from embedded.processes import eventually
 from miniredis import operating_system
 from miniredis.operating_system.processes import CHILD_NICENESS
 from miniredis.persistence import child as child_module
 from miniredis.persistence import snapshots as snapshots_module
-from persistence.harness import FaultyDisk, Start, fill
+from persistence.harness import Start, fill
 
 Run = Callable[..., tuple[int, bytes]]
 
@@ -68,10 +70,7 @@ def test_a_child_process_reports_its_exception(as_child: Run) -> None:
 
 
 def test_a_child_process_closes_descriptors_without_proc(as_child: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(path: str) -> list[str]:
-        raise OSError
-
-    monkeypatch.setattr(os, "listdir", refuse)
+    monkeypatch.setattr(os, "listdir", Mock(side_effect=OSError))
     assert as_child(lambda progress: None) == (0, b"")
 
 
@@ -100,10 +99,7 @@ def test_a_child_process_has_a_lower_priority_and_reports_progress() -> None:
 
 
 def test_a_child_process_works_when_its_priority_cannot_be_lowered(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(increment: int) -> int:
-        raise PermissionError(1, "Operation not permitted")
-
-    monkeypatch.setattr(os, "nice", refuse)
+    monkeypatch.setattr(os, "nice", Mock(side_effect=PermissionError(1, "Operation not permitted")))
     child = child_module.start_child(lambda progress: None, 0)
     while (done := child.poll()) is None:
         time.sleep(0.002)
@@ -121,10 +117,7 @@ def test_a_child_process_ends_with_its_parent() -> None:
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, env=dict(os.environ), check=False)
     assert done.returncode == -signal.SIGKILL
-    deadline = time.monotonic() + 10
-    while _runs(int(done.stdout)):
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    eventually(lambda: not _runs(int(done.stdout)))
 
 
 def _runs(pid: int) -> bool:
@@ -135,10 +128,7 @@ def _runs(pid: int) -> bool:
 
 
 def test_private_bytes_is_0_without_proc(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(*words: object) -> object:
-        raise OSError
-
-    monkeypatch.setattr("builtins.open", refuse)
+    monkeypatch.setattr("builtins.open", Mock(side_effect=OSError))
     assert operating_system.private_bytes() == 0
 
 
@@ -166,11 +156,8 @@ def test_a_base_of_commands_restores_all_data(start: Start, tmp_path: Path, chec
 
 @pytest.mark.medium
 @pytest.mark.parametrize("base", ["yes", "no"], ids=["rdb", "commands"])
-def test_large_files_are_synced_while_they_are_written(
-    start: Start, monkeypatch: pytest.MonkeyPatch, base: str
-) -> None:
+def test_large_files_are_synced_while_they_are_written(start, disk, monkeypatch, base):
     monkeypatch.setattr(snapshots_module, "SYNC_EVERY", 200_000)
-    disk = FaultyDisk()
     server = start(disk, aof_use_rdb_preamble=base)
     client = server.client()
     for number in range(10):
@@ -192,9 +179,8 @@ def test_aof_use_rdb_preamble_no_starts_with_a_base_of_commands(start: Start, tm
     assert (tmp_path / "appendonlydir" / "appendonly.aof.1.base.aof").read_bytes() == b""
 
 
-def test_replacing_a_file_is_atomic(tmp_path: Path) -> None:
+def test_replacing_a_file_is_atomic(disk, tmp_path):
     path = tmp_path / "file"
-    disk = FaultyDisk()
     disk.replace(str(path), b"old")
     for failing in range(1, 5):
         disk.operations = 0
@@ -205,8 +191,7 @@ def test_replacing_a_file_is_atomic(tmp_path: Path) -> None:
         assert os.listdir(tmp_path) == ["file"]
 
 
-def test_an_entry_for_a_deleted_file_stays_when_the_manifest_cannot_be_written(start: Start, tmp_path: Path) -> None:
-    disk = FaultyDisk()
+def test_an_entry_for_a_deleted_file_stays_when_the_manifest_cannot_be_written(start, disk, tmp_path):
     start(disk, appendonly="yes")
     manifest = tmp_path / "appendonlydir" / "appendonly.aof.manifest"
     manifest.write_bytes(b"file gone seq 1 type h\n" + manifest.read_bytes())

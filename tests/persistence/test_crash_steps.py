@@ -39,8 +39,7 @@ def turn_off_and_on(server: DiskServer, write: Callable[[], None]) -> None:
     client.run("CONFIG SET appendonly yes")
     # As in Redis, the log counts from the moment when its base is complete.
     while server.persistence.rewriter.rewrites == 0:
-        server.poll(10)
-        server.wait_for_child()
+        server.poll_and_wait(10)
     write()
     client.run("BGREWRITEAOF")
     write()

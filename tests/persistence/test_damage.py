@@ -30,8 +30,7 @@ class Written:
         server = DiskServer(folder, None, **self.options).load()
         fill(server)
         client = server.client()
-        client.run("BGREWRITEAOF")
-        server.wait_for_child()
+        server.finish("BGREWRITEAOF")
         for line in ("SET a 1", "SELECT 2", "SET b 2", "MULTI", "INCR b", "SADD s x", "EXEC", "DEL a", "SET c 3"):
             client.run(line)
             server.advance(0.6)
@@ -81,6 +80,7 @@ def test_a_base_or_manifest_cut_at_any_byte_is_refused(written: Written) -> None
         written.restore()
 
 
+@pytest.mark.medium
 def test_only_the_last_increment_may_be_incomplete(written: Written) -> None:
     path = written.file(".incr.")
     manifest_path = written.file(".manifest")

@@ -36,8 +36,7 @@ def test_flushed_keys_do_not_come_back_from_the_snapshot(start: Start, commands:
     assert restarted.client().run("FT._LIST") == b"*0\r\n"
 
 
-def test_flushall_without_save_points_stops_the_snapshot_and_writes_none(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_flushall_without_save_points_stops_the_snapshot_and_writes_none(server, tmp_path):
     fill(server)
     hold_children(server)
     server.client().run("BGSAVE")
@@ -46,8 +45,7 @@ def test_flushall_without_save_points_stops_the_snapshot_and_writes_none(start: 
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_snapshot_that_flushall_cannot_write_counts_as_failed(start: Start) -> None:
-    disk = FaultyDisk()
+def test_a_snapshot_that_flushall_cannot_write_counts_as_failed(start, disk):
     client = start(disk, save="3600 1").client()
     disk.fails = lambda number, name: True
     assert client.run("FLUSHALL") == OK
@@ -56,15 +54,13 @@ def test_a_snapshot_that_flushall_cannot_write_counts_as_failed(start: Start) ->
 
 def test_a_flushall_in_the_log_does_not_replace_the_snapshot(start: Start, tmp_path: Path) -> None:
     client = start(appendonly="yes", save="3600 1").client()
-    for command in ("FLUSHALL", "SET a 1", "SAVE"):
-        client.run(command)
+    client.run_all("FLUSHALL", "SET a 1", "SAVE")
     saved = (tmp_path / "dump.rdb").read_bytes()
     assert start(appendonly="yes", save="3600 1").client().run("DEBUG LOADAOF") == OK
     assert (tmp_path / "dump.rdb").read_bytes() == saved
 
 
-def test_the_server_does_not_stop_before_its_first_log_is_written(start: Start) -> None:
-    server = start()
+def test_the_server_does_not_stop_before_its_first_log_is_written(server):
     fill(server)
     hold_children(server)
     server.client().run("CONFIG SET appendonly yes")
@@ -78,46 +74,34 @@ def test_the_server_does_not_stop_before_its_first_log_is_written(start: Start) 
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("before", ["PING", "BGSAVE"])
-def test_a_server_that_cannot_refuse_to_stop_finishes_its_first_log(start: Start, before: str) -> None:
-    server = start()
+def test_a_server_that_cannot_refuse_to_stop_finishes_its_first_log(start, server, before):
     fill(server)
-    for command in (before, "CONFIG SET appendonly yes", "INCR number"):
-        server.client().run(command)
+    server.client().run_all(before, "CONFIG SET appendonly yes", "INCR number")
     server.persistence.finish_first_base()
     assert server.persistence.stop(False)
     assert start(appendonly="yes").digest() == server.digest()
 
 
 @pytest.mark.medium
-def test_writes_before_a_delayed_first_base_are_not_applied_twice(start: Start) -> None:
-    server = start()
-    client = server.client()
-    for command in ("BGSAVE", "CONFIG SET appendonly yes", "RPUSH list once"):
-        client.run(command)
+def test_writes_before_a_delayed_first_base_are_not_applied_twice(start, client, server):
+    client.run_all("BGSAVE", "CONFIG SET appendonly yes", "RPUSH list once")
     server.wait_for_child()
     client.run("RPUSH list later")
     assert start(appendonly="yes").digest() == server.digest()
 
 
-def test_writes_of_the_transaction_that_turns_the_log_on_are_not_applied_twice(start: Start) -> None:
-    server = start()
+def test_writes_of_the_transaction_that_turns_the_log_on_are_not_applied_twice(start, client, server):
     server.engine.delivery.log_sinks.append(LogBuffer())  # as the backlog of a primary
     server.engine.delivery.refresh_listening()
-    client = server.client()
-    for command in ("MULTI", "RPUSH list once", "CONFIG SET appendonly yes", "EXEC"):
-        client.run(command)
-    server.poll()
-    server.wait_for_child()
+    client.run_all("MULTI", "RPUSH list once", "CONFIG SET appendonly yes", "EXEC")
+    server.poll_and_wait()
     assert start(appendonly="yes").digest() == server.digest()
 
 
-def test_debug_loadaof_loads_a_rewritten_file_while_the_log_is_off(start: Start) -> None:
-    server = start()
-    client = server.client()
+def test_debug_loadaof_loads_a_rewritten_file_while_the_log_is_off(client, server):
     client.run("SET note kept")
     assert client.run("DEBUG LOADAOF").startswith(b"-ERR")
-    client.run("BGREWRITEAOF")
-    server.wait_for_child()
+    server.finish("BGREWRITEAOF")
     client.run("SET note later")
     assert client.run("DEBUG LOADAOF") == OK
     assert client.run("GET note") == b"$4\r\nkept\r\n"
@@ -126,8 +110,7 @@ def test_debug_loadaof_loads_a_rewritten_file_while_the_log_is_off(start: Start)
 def test_a_base_of_commands_starts_with_its_time(start: Start) -> None:
     server = start(appendonly="yes", aof_use_rdb_preamble="no", aof_timestamp_enabled="yes")
     fill(server)
-    server.client().run("BGREWRITEAOF")
-    server.wait_for_child()
+    server.finish("BGREWRITEAOF")
     files = server.persistence.files
     assert (
         Path(files.path(files.manifest.base.name))
@@ -208,8 +191,7 @@ def test_an_old_failure_refuses_no_write_while_the_first_base_waits_for_its_turn
     assert writer.received() == b"+OK\r\n"
 
 
-def test_with_always_writes_are_refused_while_the_first_base_fails(start: Start) -> None:
-    disk = FaultyDisk()
+def test_with_always_writes_are_refused_while_the_first_base_fails(start, disk):
     server = stalled_first_base(start, "CONFIG SET", disk)
     writer = server.client()
     writer.send(b"INCR number\r\n")
@@ -218,8 +200,7 @@ def test_with_always_writes_are_refused_while_the_first_base_fails(start: Start)
     assert writer.received().startswith(b"-MISCONF")
     disk.fails = lambda number, name: False
     for _ in range(3):
-        server.poll(10)
-        server.wait_for_child()
+        server.poll_and_wait(10)
     assert writer.run("INCR number") == b":13\r\n"
     assert start(appendonly="yes").digest() == server.digest()
 

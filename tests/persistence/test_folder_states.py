@@ -24,7 +24,6 @@ from persistence.harness import DiskServer
 OPTIONS = {"appendonly": "yes", "save": "3600 1", "forkless_policy": "prefer-forkless", "rdbcompression": "no"}
 #: Each version of the folder has one key, with its name.  They are equally long, so sizes do not tell files apart.
 OLDER, PRESENT, NEWER, FOREIGN = b"<older>", b"<today>", b"<newer>", b"<other>"
-LOG_FOLDER = "appendonlydir"
 Keys = set[bytes]
 #: Starts a server in a folder, writes all files anew and stops it.  Returns the loaded keys and the warnings.
 Session = Callable[[Path], tuple[Keys, list[str]]]

@@ -12,7 +12,7 @@ import pytest
 from miniredis.dispatch.forkless import MAX_LIMIT, MIN_LIMIT_BYTES, POLL_S
 from miniredis.dispatch.gates import GATE_SNAPSHOT
 from miniredis.persistence.service import has_other_threads
-from persistence.harness import DiskServer, FaultyDisk, Start, fill
+from persistence.harness import DiskServer, Start, fill
 
 FORKLESS = {"forkless_policy": "prefer-forkless"}
 KEYS = 2000
@@ -67,8 +67,7 @@ def test_a_rewrite_and_its_increment_have_each_write_once(start: Start, preamble
     fill(server)
     client = server.client()
     client.run("BGREWRITEAOF")
-    for line in ("SELECT 3", "INCR elsewhere", "SELECT 0", "RPUSH list d", "INCR number"):
-        client.run(line)
+    client.run_all("SELECT 3", "INCR elsewhere", "SELECT 0", "RPUSH list d", "INCR number")
     assert server.engine.admission.gates & GATE_SNAPSHOT
     server.wait_for_child()
     assert info(server)["aof_rewrites"] == "1"
@@ -115,14 +114,12 @@ def test_flushall_wins_against_a_snapshot_that_is_about_to_be_renamed(start: Sta
 
 
 @pytest.mark.parametrize("operation", ["open", "write", "sync", "rename"])
-def test_a_disk_error_fails_the_snapshot_and_keeps_the_old_file(start: Start, tmp_path: Path, operation: str) -> None:
-    disk = FaultyDisk()
+def test_a_disk_error_fails_the_snapshot_and_keeps_the_old_file(start, disk, tmp_path, operation):
     server = start(disk, **FORKLESS)
     server.client().run("SAVE")
     fill(server)
     disk.fails = lambda number, name: name == operation
-    server.client().run("BGSAVE")
-    server.wait_for_child()
+    server.finish("BGSAVE")
     assert info(server)["rdb_last_bgsave_status"] == "err" and server.said("No space left")
     assert os.listdir(tmp_path) == ["dump.rdb"]
     assert start().client().run("DBSIZE") == b":0\r\n"
@@ -190,8 +187,7 @@ def test_a_server_that_cannot_fork_saves_without(
     server = start(forkless_policy=policy)
     fill(server)
     change(monkeypatch, server.persistence.snapshots.writers)
-    server.client().run("BGSAVE")
-    server.wait_for_child()
+    server.finish("BGSAVE")
     assert server.said("started without a fork") and server.said(reason)
     assert start().digest() == server.digest()
 
@@ -218,8 +214,6 @@ def test_a_starting_server_leaves_the_temporary_file_of_a_neighbour(start: Start
     assert start().digest() == server.digest()
 
 
-def test_a_starting_server_leaves_the_temporary_file_of_a_blocking_save(start: Start) -> None:
-    disk = FaultyDisk()
-    server = start(disk)
+def test_a_starting_server_leaves_the_temporary_file_of_a_blocking_save(start, server, disk):
     disk.fails = lambda number, name: name == "sync" and start(dbfilename="other.rdb") is None
     assert server.client().run("SAVE") == b"+OK\r\n"

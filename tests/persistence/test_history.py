@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import random
 import shutil
-from collections.abc import Callable
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
@@ -84,6 +83,11 @@ def no_syncs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Disk, "sync_folder", lambda self, path: None)
 
 
+@pytest.fixture
+def story(tmp_path):
+    return Story(tmp_path)
+
+
 @pytest.mark.medium
 @pytest.mark.parametrize(
     "options",
@@ -118,8 +122,7 @@ def test_every_moment_across_rewrites_and_restarts(tmp_path: Path, options: dict
 
 
 @pytest.mark.medium
-def test_times_without_marks_are_refused_with_the_spans(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    story = Story(tmp_path)
+def test_times_without_marks_are_refused_with_the_spans(story, capsys):
     story.second()
     story.start(aof_history_seconds="0", aof_timestamp_enabled="yes")
     story.second()
@@ -137,8 +140,7 @@ def test_times_without_marks_are_refused_with_the_spans(tmp_path: Path, capsys: 
     assert f"from {show.shown_time(START_S + 4)} to " in capsys.readouterr().err
 
 
-def test_an_idle_server_reaches_the_present(tmp_path: Path) -> None:
-    story = Story(tmp_path)
+def test_an_idle_server_reaches_the_present(story):
     story.second()
     story.now_s += 50
     assert story.timeline().spans() == [(START_S + 1, START_S + 1)]
@@ -149,8 +151,7 @@ def test_an_idle_server_reaches_the_present(tmp_path: Path) -> None:
 
 
 @pytest.mark.medium
-def test_before_a_flush(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    story = Story(tmp_path)
+def test_before_a_flush(story, capsys):
     assert story.restored("--before-flush") is None
     digests = []
     for lines in (["FLUSHALL"], ["SELECT 2", "MULTI", "SET in 1", "flushdb", "EXEC"]):
@@ -187,15 +188,14 @@ def test_off_leaves_no_trace(tmp_path: Path) -> None:
     assert not any(b"#HISTORY" in data for data in story.files().values())
 
 
-def test_the_last_snapshot_matches_the_log(tmp_path: Path) -> None:
-    story = Story(tmp_path)
+def test_the_last_snapshot_matches_the_log(story):
     story.second()
     story.server.persistence.stop(True)
     story.start(appendonly="no")
     assert not story.server.said("may hold more")
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("crashes", [True, False])
 def test_a_crash_or_error_at_each_step_of_keeping_loses_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, crashes: bool
@@ -256,10 +256,9 @@ def flipped(data: bytes, place: int) -> bytes:
     return data[:place] + bytes([data[place] ^ 1]) + data[place + 1 :]
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("damage", [flipped, lambda data, place: data[:place]], ids=["flip", "cut"])
-def test_damage_never_gives_wrong_data(tmp_path: Path, damage: Callable[[bytes, int], bytes]) -> None:
-    story = Story(tmp_path)
+def test_damage_never_gives_wrong_data(story, damage):
     for _ in range(2):
         story.second()
         story.rewrite()
@@ -283,8 +282,7 @@ def test_a_missing_other_folder_is_reported(tmp_path: Path, capsys: pytest.Captu
     assert "is missing" in capsys.readouterr().err
 
 
-def test_mistakes(tmp_path: Path) -> None:
-    story = Story(tmp_path)
+def test_mistakes(story, tmp_path):
     story.second()
     for new in (tmp_path, story.folder / "inside"):
         assert restore.main([str(story.folder), "--to", f"@{story.now_s}", str(new)]) == 1
@@ -370,8 +368,7 @@ def test_checkpoints_during_the_reading_hide_no_flush(tmp_path: Path, monkeypatc
     assert (len(timeline.flushes), timeline.problems, timeline.spans()) == (1, [], [(START_S + 1, story.now_s)])
 
 
-def test_a_reader_writes_nothing_and_a_stopped_log_reaches_the_present(tmp_path: Path) -> None:
-    story = Story(tmp_path)
+def test_a_reader_writes_nothing_and_a_stopped_log_reaches_the_present(story):
     story.second()
     story.server.persistence.stop(True)
     before = story.files()
@@ -383,8 +380,7 @@ def test_a_reader_writes_nothing_and_a_stopped_log_reaches_the_present(tmp_path:
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_the_present_is_out_of_reach_without_the_log(tmp_path: Path, restarts: bool) -> None:
-    story = Story(tmp_path)
+def test_the_present_is_out_of_reach_without_the_log(story, restarts):
     story.second()
     if restarts:
         story.server.persistence.stop(True)

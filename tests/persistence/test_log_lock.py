@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -148,10 +149,7 @@ def test_a_server_without_a_log_neither_cuts_nor_outdates_one_in_use(start: Star
 
 
 def test_a_file_system_without_locks_gets_a_warning(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(descriptor: int, mode: object = None) -> bool:
-        raise OSError(37, "No locks available")
-
-    monkeypatch.setattr("miniredis.operating_system.try_lock", refuse)
+    monkeypatch.setattr("miniredis.operating_system.try_lock", Mock(side_effect=OSError(37, "No locks available")))
     assert start(appendonly="yes").said("against a second server: No locks available")
 
 

@@ -27,8 +27,7 @@ def heal(server):
 
 
 def work(server, seconds=0.1):
-    server.poll(seconds)
-    server.wait_for_child()
+    server.poll_and_wait(seconds)
     return server.persistence.rewriter
 
 

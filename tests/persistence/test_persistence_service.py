@@ -6,6 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from queue import Empty, Queue
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from twisted.internet.task import Clock
@@ -174,11 +175,7 @@ def test_syncs_run_in_the_thread(tmp_path: Path) -> None:
 def test_work_for_the_thread_runs_at_once_after_the_stop(tmp_path: Path) -> None:
     server = ReactorServer(tmp_path)
     outcomes: list[OSError | None] = []
-
-    def fail() -> None:
-        raise OSError(5, "Input/output error")
-
-    server.edge.persistence.in_thread(fail, outcomes.append)
+    server.edge.persistence.in_thread(Mock(side_effect=OSError(5, "Input/output error")), outcomes.append)
     server.edge.persistence.in_thread(lambda: None, outcomes.append)
     assert isinstance(outcomes[0], OSError) and outcomes[1] is None
 

@@ -7,9 +7,11 @@ import signal
 import subprocess
 import time
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from embedded.processes import eventually
 from miniredis.config.config import Config
 from miniredis.dispatch.roles import Replication
 from miniredis.formats.aof import position_line
@@ -22,10 +24,8 @@ from miniredis.testing.memory import MemoryServer
 from persistence.harness import DiskServer, FaultyDisk, Start, fill, only_the
 
 
-def test_a_snapshot_restores_all_data(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_a_snapshot_restores_all_data(start, client, server, tmp_path):
     fill(server)
-    client = server.client()
     assert server.persistence.snapshots.changes() == 20
     assert client.run("SAVE") == b"+OK\r\n"
     assert server.persistence.snapshots.changes() == 0
@@ -37,19 +37,16 @@ def test_a_snapshot_restores_all_data(start: Start, tmp_path: Path) -> None:
 
 
 @pytest.mark.external
-def test_redis_check_rdb_accepts_a_snapshot(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_redis_check_rdb_accepts_a_snapshot(server, tmp_path):
     fill(server)
     server.client().run("SAVE")
     done = subprocess.run(["redis-check-rdb", str(tmp_path / "dump.rdb")], capture_output=True, check=False)
     assert done.returncode == 0 and b"RDB looks OK" in done.stdout
 
 
-def test_bgsave_saves_in_a_child_process(start: Start) -> None:
-    server = start()
+def test_bgsave_saves_in_a_child_process(start, client, server):
     fill(server)
     before = server.digest()
-    client = server.client()
     assert client.run("BGSAVE") == b"+Background saving started\r\n"
     assert client.run("BGSAVE") == b"-ERR Background save already in progress\r\n"
     assert client.run("SAVE") == b"-ERR Background save already in progress\r\n"
@@ -72,10 +69,8 @@ def test_bgsave_refuses_invalid_arguments(start: Start) -> None:
     assert client.run("BGSAVE CANCEL").startswith(b"-ERR Background saving is currently not in progress")
 
 
-def test_bgsave_cancel_ends_a_running_or_scheduled_snapshot(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_bgsave_cancel_ends_a_running_or_scheduled_snapshot(client, server, tmp_path):
     fill(server)
-    client = server.client()
     client.run("BGSAVE")
     assert client.run("BGSAVE CANCEL") == b"+Background saving cancelled\r\n"
     server.persistence.snapshots.is_scheduled = True
@@ -84,24 +79,16 @@ def test_bgsave_cancel_ends_a_running_or_scheduled_snapshot(start: Start, tmp_pa
 
 
 @pytest.mark.parametrize("ending", ["BGSAVE CANCEL", "FLUSHALL"])
-def test_a_snapshot_that_is_cancelled_too_late_is_not_set_aside(start: Start, tmp_path: Path, ending: str) -> None:
-    server = start()
-    client = server.client()
+def test_a_snapshot_that_is_cancelled_too_late_is_not_set_aside(client, tmp_path, ending):
     client.run("BGSAVE")
-    deadline = time.monotonic() + 30
-    while not (tmp_path / "dump.rdb").exists():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    eventually((tmp_path / "dump.rdb").exists)
     client.run(ending)
     client.run("SAVE")
     assert not list(tmp_path.glob("*.unread-*"))
 
 
-def test_bgsave_in_a_transaction_is_scheduled(start: Start) -> None:
-    server = start()
-    client = server.client()
-    for line in ("MULTI", "SET a 1", "BGSAVE"):
-        client.run(line)
+def test_bgsave_in_a_transaction_is_scheduled(client, server):
+    client.run_all("MULTI", "SET a 1", "BGSAVE")
     assert client.run("EXEC") == b"*2\r\n+OK\r\n+Background saving scheduled\r\n"
     server.poll()
     assert server.persistence.snapshots.child is not None
@@ -119,8 +106,7 @@ def test_bgsave_schedule_waits_for_a_running_rewrite(start: Start) -> None:
     server.persistence.snapshots.poll()
     assert server.persistence.snapshots.child is None
     server.wait_for_child()
-    server.poll()
-    server.wait_for_child()
+    server.poll_and_wait()
     assert server.persistence.snapshots.saves == 1
 
 
@@ -138,13 +124,11 @@ def test_a_save_point_starts_a_snapshot_after_enough_changes_and_time(start: Sta
     server.poll(601)
     assert server.persistence.snapshots.child is None
     client.run("SET c 2")
-    server.poll(1)
-    server.wait_for_child()
+    server.poll_and_wait(1)
     assert server.persistence.snapshots.saves == 2
 
 
-def test_writes_are_refused_after_a_failed_snapshot(start: Start, tmp_path: Path) -> None:
-    disk = FaultyDisk()
+def test_writes_are_refused_after_a_failed_snapshot(start, disk, tmp_path):
     server = start(disk, save="600 1")
     client = server.client()
     client.run("SET a 1")
@@ -172,37 +156,30 @@ def test_writes_return_without_a_save_point_when_the_disk_works_again(start: Sta
     server = start(disk := FaultyDisk(), save="600 1")
     client = server.client()
     disk.fails = lambda number, name: name == "write"
-    client.run("BGSAVE")
-    server.wait_for_child()
+    server.finish("BGSAVE")
     server.poll()
     assert client.run("SET a 1").startswith(b"-MISCONF")
     disk.fails = lambda number, name: False
-    server.poll(70)
-    server.wait_for_child()
+    server.poll_and_wait(70)
     server.poll()
     assert client.run("SET a 1") == b"+OK\r\n"
 
 
 @pytest.mark.medium
-def test_a_save_point_retries_a_failed_snapshot_after_a_pause(start: Start) -> None:
-    disk = FaultyDisk()
+def test_a_save_point_retries_a_failed_snapshot_after_a_pause(start, disk):
     server = start(disk, save="1 1", stop_writes_on_bgsave_error="no")
     server.client().run("SET a 1")
     disk.fails = lambda number, name: name == "rename"
-    server.poll(2)
-    server.wait_for_child()
+    server.poll_and_wait(2)
     disk.fails = lambda number, name: False
     assert server.client().run("SET a 2") == b"+OK\r\n"
     server.poll(3)
     assert server.persistence.snapshots.child is None
-    server.poll(3)
-    server.wait_for_child()
+    server.poll_and_wait(3)
     assert server.persistence.snapshots.last_ok
 
 
-def test_a_failed_save_keeps_the_old_file(start: Start, tmp_path: Path) -> None:
-    disk = FaultyDisk()
-    server = start(disk)
+def test_a_failed_save_keeps_the_old_file(server, disk, tmp_path):
     fill(server)
     assert server.client().run("SAVE") == b"+OK\r\n"
     old = (tmp_path / "dump.rdb").read_bytes()
@@ -222,11 +199,7 @@ def test_bgsave_is_refused_without_memory_for_a_child(start: Start, monkeypatch:
     assert server.client().run("BGSAVE") == b"-ERR\r\n"
     assert server.said("not enough memory")
     monkeypatch.setattr(writers_module, "may_fork", lambda resident: True)
-
-    def refuse() -> int:
-        raise OSError(12, "Cannot allocate memory")
-
-    monkeypatch.setattr(os, "fork", refuse)
+    monkeypatch.setattr(os, "fork", Mock(side_effect=OSError(12, "Cannot allocate memory")))
     assert server.client().run("BGSAVE") == b"-ERR\r\n"
     assert server.said("fork: Cannot allocate memory")
 
@@ -234,11 +207,7 @@ def test_bgsave_is_refused_without_memory_for_a_child(start: Start, monkeypatch:
 def test_may_fork_compares_the_process_with_free_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     assert may_fork(1)
     assert not may_fork(1 << 60)
-
-    def refuse(*words: object) -> object:
-        raise OSError
-
-    monkeypatch.setattr("builtins.open", refuse)
+    monkeypatch.setattr("builtins.open", Mock(side_effect=OSError))
     assert may_fork(1 << 60)
 
 
@@ -254,8 +223,7 @@ def test_a_killed_child_process_counts_as_failed() -> None:
     assert done is False and child.message == "terminated by signal 15"
 
 
-def test_a_damaged_snapshot_stops_the_start(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_a_damaged_snapshot_stops_the_start(start, server, tmp_path):
     fill(server)
     server.client().run("SAVE")
     path = tmp_path / "dump.rdb"
@@ -281,9 +249,7 @@ def test_a_damaged_snapshot_stops_the_start(start: Start, tmp_path: Path) -> Non
         start()
 
 
-def test_expired_and_empty_keys_of_a_snapshot_are_not_loaded(start: Start, tmp_path: Path) -> None:
-    server = start()
-    client = server.client()
+def test_expired_and_empty_keys_of_a_snapshot_are_not_loaded(start, client, tmp_path):
     client.run("SET gone x PX 50")
     client.run("SET stays x PX 5000000")
     client.run("SAVE")
@@ -378,8 +344,7 @@ def test_the_last_position_in_the_log_survives_a_rewrite(start: Start, tmp_path:
     for position in (b"000001:5:10", b"000001:5:20"):
         server.engine.replying.log_buffer.annotate(position_line(position))
         server.client().run("INCR n")
-    server.client().run("BGREWRITEAOF")
-    server.wait_for_child()
+    server.finish("BGREWRITEAOF")
     server.client().run("INCR n")
     restarted = DiskServer(tmp_path, appendonly="yes")
     restarted.engine.role.replication = Position()
@@ -388,8 +353,7 @@ def test_the_last_position_in_the_log_survives_a_rewrite(start: Start, tmp_path:
     assert restarted.client().run("GET n") == b"$1\r\n3\r\n"
 
 
-def test_the_replication_offset_is_saved_and_restored(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_the_replication_offset_is_saved_and_restored(server, tmp_path):
     server.engine.role.replication = Position()
     server.client().run("SET a 1")
     server.client().run("SAVE")
@@ -403,8 +367,7 @@ def test_the_replication_offset_is_saved_and_restored(start: Start, tmp_path: Pa
         logged.engine.role.replication = position
         logged.load()
     assert len(position.taken) == 2
-    logged.client().run("BGREWRITEAOF")
-    logged.wait_for_child()
+    logged.finish("BGREWRITEAOF")
     assert b"repl-id" not in (tmp_path / "appendonlydir" / "appendonly.aof.2.base.rdb").read_bytes()
 
 
@@ -416,9 +379,8 @@ def test_files_of_an_interrupted_snapshot_are_removed(start: Start, tmp_path: Pa
 
 
 @pytest.mark.medium
-def test_rdb_save_incremental_fsync_syncs_large_files_in_parts(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rdb_save_incremental_fsync_syncs_large_files_in_parts(start, disk, monkeypatch):
     monkeypatch.setattr(snapshots_module, "SYNC_EVERY", 100_000)
-    disk = FaultyDisk()
     server = start(disk)
     client = server.client()
     for number in range(10):
@@ -475,10 +437,8 @@ def test_access_frequencies_and_idle_times_are_saved_and_restored(start: Start) 
     assert start(maxmemory_policy="allkeys-lru").client().run("OBJECT IDLETIME b") == b":500\r\n"
 
 
-def test_debug_reload_saves_and_loads_the_data(start: Start) -> None:
-    server = start()
+def test_debug_reload_saves_and_loads_the_data(client, server):
     fill(server)
-    client = server.client()
     before = server.digest()
     assert client.run("DEBUG RELOAD") == b"+OK\r\n"
     assert server.digest() == before
@@ -493,9 +453,7 @@ def test_debug_reload_saves_and_loads_the_data(start: Start) -> None:
     assert client.run("EXISTS extra string") == b":2\r\n"
 
 
-def test_stopping_saves_only_when_configured_or_requested(start: Start, tmp_path: Path) -> None:
-    disk = FaultyDisk()
-    server = start(disk)
+def test_stopping_saves_only_when_configured_or_requested(server, disk, tmp_path):
     server.client().run("SET a 1")
     assert server.persistence.stop(None)
     assert os.listdir(tmp_path) == []
@@ -522,8 +480,7 @@ def test_debug_reload_works_on_a_server_without_files() -> None:
     assert client.call(b"GET", b"a") == b"$1\r\n1\r\n"
 
 
-def test_info_shows_the_progress_of_loading(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_info_shows_the_progress_of_loading(server, tmp_path):
     fill(server)
     server.client().run("SAVE")
     other = DiskServer(tmp_path)
@@ -550,8 +507,7 @@ def test_data_about_to_be_replaced_is_copied_to_its_own_file(start: Start, tmp_p
         assert start(dbfilename=f"dump.rdb.unread-{number}").digest() == digest
 
 
-def test_a_server_without_save_points_copies_no_replaced_data(start: Start, tmp_path: Path) -> None:
-    server = start()
+def test_a_server_without_save_points_copies_no_replaced_data(server, tmp_path):
     fill(server)
     assert server.engine.storage.keep_copy()
     assert list(tmp_path.iterdir()) == []

@@ -170,9 +170,8 @@ def test_a_damaged_snapshot_stops_the_start_of_a_new_log(start: Start, tmp_path:
     assert keys(start(**LOG)) == [b"a", b"b"]
 
 
-def test_expired_keys_of_a_snapshot_do_not_return_in_a_new_log(start: Start):
+def test_expired_keys_of_a_snapshot_do_not_return_in_a_new_log(start, server):
     """INCR of a key that the base still contains must not continue from its old value."""
-    server = start()
     client = server.client()
     client.run("SET n 5 PX 1000")
     client.run("SET a 1")
@@ -186,8 +185,7 @@ def test_expired_keys_of_a_snapshot_do_not_return_in_a_new_log(start: Start):
     assert start(**LOG).client().run("GET n") == b"$1\r\n1\r\n"
 
 
-def test_a_crash_while_the_log_is_turned_on_falls_back_to_the_snapshot(start: Start):
-    server = start()
+def test_a_crash_while_the_log_is_turned_on_falls_back_to_the_snapshot(start, server):
     server.client().run("SET a 1")
     stop(server)
     server = start()

@@ -3,6 +3,7 @@
 import gc
 import threading
 from functools import partial
+from unittest.mock import Mock
 
 from twisted.logger import capturedLogs
 
@@ -33,12 +34,9 @@ def test_functions_leave_no_reference_cycles():
 
 
 def test_work_is_done_while_no_thread_can_start(monkeypatch):
-    def refuse(thread):
-        raise RuntimeError("can't start new thread")
-
     worker, threads = Worker("test"), []
     with monkeypatch.context() as patch:
-        patch.setattr(threading.Thread, "start", refuse)
+        patch.setattr(threading.Thread, "start", Mock(side_effect=RuntimeError("can't start new thread")))
         worker.run(lambda: threads.append(threading.current_thread()))
     worker.run(lambda: threads.append(threading.current_thread()))
     worker.stop()

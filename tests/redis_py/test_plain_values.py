@@ -13,7 +13,9 @@ from redis.connection import PythonRespSerializer
 from miniredis.redis_py.plain_values import pack_request_in_python, parse_reply_in_python
 from native_build import build_native
 
-plain = st.binary(max_size=5) | st.text(max_size=5) | st.integers() | st.floats()
+#: Both ends of each length in UTF-8.  Hypothesis needs seconds to list all characters.
+texts = st.text("a \r\n\0\x7f\x80\u07ff\u0800\uffff\U00010000\U0010ffff", max_size=5)
+plain = st.binary(max_size=5) | texts | st.integers() | st.floats()
 unusual = st.sampled_from([None, True, [], bytearray(b"a"), "\ud800", "é" * 3000, "a" * 6001])
 near_the_limit = st.integers(5965, 5985).map(bytes)
 names = st.sampled_from(["GET", "GET", "JSON.GET", "CONFIG GET", "A\tB", "", b"GET", 1])

@@ -50,7 +50,7 @@ def test_a_table_is_found_by_its_values_as_in_each_release_that_was_right(server
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "seeds", [range(1500), pytest.param(range(1500, layouts.COUNT), marks=pytest.mark.nightly)], ids=str
+    "seeds", [range(500), pytest.param(range(500, layouts.COUNT), marks=pytest.mark.nightly)], ids=str
 )
 def test_a_header_is_found_where_a_release_found_it_and_no_row_is_lost_silently(seeds):
     of_0_4, of_0_5, of_0_6, of_0_7 = (

@@ -268,7 +268,6 @@ class Simulation(ServerNetwork):
         for server in self.servers:
             self.note(server)
             backlog = server.replication.history.backlog
-            assert backlog is not None
             backlog._check()
             assert not server.said("Traceback"), f"seed {self.seed}: {server.story()}"
 

@@ -27,6 +27,14 @@ def reader_at(backlog: Backlog, offset: int) -> tuple[Reader, SilentPort]:
     return reader, port
 
 
+def in_step():
+    """A backlog that is part of an engine, and its only reader."""
+    delivery = MemoryServer().engine.delivery
+    reader, port = reader_at(backlog := Backlog(1000, 0, delivery), 0)
+    backlog.fetch(reader, 100)
+    return delivery, backlog, reader, port
+
+
 def everything(backlog: Backlog) -> bytes:
     return backlog.read(backlog.start, 1 << 30)
 
@@ -82,10 +90,7 @@ def test_a_reader_in_step_receives_the_same_bytes_without_a_copy():
 
 
 def test_commands_of_one_turn_are_sent_to_readers_together():
-    delivery = MemoryServer().engine.delivery
-    backlog = Backlog(1000, 0, delivery)
-    reader, port = reader_at(backlog, 0)
-    backlog.fetch(reader, 100)
+    delivery, backlog, reader, port = in_step()
     backlog._db_index = 0
     delivery.gathers = True
     backlog.append(0, [b"SET", b"a", b"1"], None)
@@ -102,10 +107,7 @@ def test_commands_of_one_turn_are_sent_to_readers_together():
 
 
 def test_long_and_short_commands_are_sent_in_order():
-    delivery = MemoryServer().engine.delivery
-    backlog = Backlog(1000, 0, delivery)
-    reader, _ = reader_at(backlog, 0)
-    backlog.fetch(reader, 100)
+    delivery, backlog, reader, _ = in_step()
     backlog._db_index = 0
     delivery.gathers = True
     commands = [[b"SET", b"a", b"1"], [b"SET", b"b", b"x" * 20_000], [b"SET", b"c", b"3"]]
@@ -116,10 +118,7 @@ def test_long_and_short_commands_are_sent_in_order():
 
 
 def test_a_reader_that_falls_behind_within_a_turn_misses_nothing():
-    delivery = MemoryServer().engine.delivery
-    backlog = Backlog(1000, 0, delivery)
-    reader, port = reader_at(backlog, 0)
-    backlog.fetch(reader, 100)
+    delivery, backlog, reader, port = in_step()
     port.unread = 1
     delivery.gathers = True
     backlog.append(0, [b"SET", b"a", b"1"], None)

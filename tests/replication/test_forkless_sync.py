@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -82,10 +83,7 @@ def test_a_stalled_replica_loses_its_sync_only_when_writes_wait_for_it(server: D
 def test_the_policy_decides_what_follows_a_failed_fork(
     server: DiskServer, policy: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def refuse() -> int:
-        raise OSError(11, "Resource temporarily unavailable")
-
-    monkeypatch.setattr(os, "fork", refuse)
+    monkeypatch.setattr(os, "fork", Mock(side_effect=OSError(11, "Resource temporarily unavailable")))
     server.engine.config.assign("forkless-policy", policy.encode())
     if policy == "require-fork":
         with pytest.raises(OSError, match="temporarily"):

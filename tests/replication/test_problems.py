@@ -8,7 +8,6 @@ from replication.synchronous.electors import ClusterNodes, Sentinels
 from replication.synchronous.machines import Client, Restart, formed, is_settled, restart
 from replication.synchronous.simulation import Simulation
 from replication.test_promotion import HALF, pair, receive
-from replication.world import ServerNetwork
 
 
 def kinds(server):
@@ -52,9 +51,7 @@ def refuse_files(primary, replica):
         (refuse_files, "full_sync", "Permission denied.*repl-diskless-load swapdb"),
     ],
 )
-def test_link_that_keeps_failing_is_listed_until_it_works(mishap, kind, words):
-    world = ServerNetwork()
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_link_that_keeps_failing_is_listed_until_it_works(world, primary, replica, mishap, kind, words):
     mend = mishap(primary, replica)
     replica.follow(primary)
     world.run(8)
@@ -85,8 +82,7 @@ def test_silent_primary_is_listed_before_the_timeout():
     assert kinds(replica) == []
 
 
-def test_replica_lists_why_it_cannot_take_over():
-    world = ServerNetwork()
+def test_replica_lists_why_it_cannot_take_over(world):
     primary, gone, last = formed(world, 3)
     primary.crash()
     gone.crash()
@@ -108,6 +104,7 @@ def test_promotion_ends_the_problems_of_the_link():
 @pytest.mark.parametrize(
     ("ignores", "expected"), [("no", ["replication_stopped", "torn_data"]), ("yes", ["replica_differs"])]
 )
+@pytest.mark.medium
 def test_failed_command_is_listed_until_a_full_sync(ignores, expected):
     world, primary, replica = pair(replica_ignore_command_errors=ignores)
     receive(replica, HALF)
@@ -119,9 +116,7 @@ def test_failed_command_is_listed_until_a_full_sync(ignores, expected):
     assert kinds(replica) == []
 
 
-def test_primary_lists_a_snapshot_that_it_cannot_make():
-    world = ServerNetwork()
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_primary_lists_a_snapshot_that_it_cannot_make(world, primary, replica):
     primary.source.fails = "at once"
     replica.follow(primary)
     world.run(10)
@@ -146,8 +141,7 @@ def test_primary_lists_why_it_refuses_or_pauses_writes():
 
 
 @pytest.mark.medium
-def test_group_lists_its_missing_members():
-    world = ServerNetwork()
+def test_group_lists_its_missing_members(world):
     primary, second, third = formed(world, 3)
     third.is_paused = True
     world.run(35)
@@ -163,8 +157,7 @@ def test_group_lists_its_missing_members():
     assert [kinds(each) for each in (primary, second, third)] == [[], [], []]
 
 
-def test_state_that_cannot_be_saved_fails_the_order_and_is_saved_later():
-    world = ServerNetwork()
+def test_state_that_cannot_be_saved_fails_the_order_and_is_saved_later(world):
     primary, _, gone = formed(world, 3)
     gone.crash()
     world.run(0.2)

@@ -24,8 +24,7 @@ def received(world: ServerNetwork, client: MemoryClient, seconds: float = 0.5) -
     return data
 
 
-def test_sync_sends_a_snapshot_and_then_the_stream(world):
-    primary = world.add(7001).start()
+def test_sync_sends_a_snapshot_and_then_the_stream(world, primary):
     primary.call("SET", "k", "v")
     client = primary.connect()
     client.call(b"SYNC")
@@ -37,12 +36,10 @@ def test_sync_sends_a_snapshot_and_then_the_stream(world):
     assert b"$1\r\nw\r\n" in received(world, client, 0.1)
 
 
-def test_a_replica_falls_back_to_sync_when_psync_is_unknown(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_a_replica_falls_back_to_sync_when_psync_is_unknown(world, primary, replica):
     primary.call("SET", "k", "v")
     assert primary.engine.commands.rename(b"psync", b"")
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    replica.sync_with(primary)
     assert replica.said("Retrying with SYNC")
     assert replica.call("GET", "k") == b"$1\r\nv\r\n"
     primary.call("SET", "k", "w")
@@ -51,8 +48,7 @@ def test_a_replica_falls_back_to_sync_when_psync_is_unknown(world):
 
 
 @pytest.mark.parametrize("capability", ["eof", "none"])
-def test_rdb_only_sends_a_snapshot_without_the_stream(world, capability: str):
-    primary = world.add(7001).start()
+def test_rdb_only_sends_a_snapshot_without_the_stream(world, primary, capability):
     primary.call("SET", "k", "v")
     client = primary.connect()
     assert client.call(b"REPLCONF", b"rdb-only", b"1", b"capa", capability.encode()) == b"+OK\r\n"
@@ -62,8 +58,7 @@ def test_rdb_only_sends_a_snapshot_without_the_stream(world, capability: str):
     assert received(world, client, 0.1) == b""
 
 
-def test_a_tool_can_download_fields_with_an_expiry_twice(world):
-    primary = world.add(7001).start()
+def test_a_tool_can_download_fields_with_an_expiry_twice(world, primary):
     primary.call("HSETEX", "h", "EX", 9000, "FIELDS", 1, "f", "v")
     for _ in range(2):
         client = primary.connect()
@@ -74,8 +69,7 @@ def test_a_tool_can_download_fields_with_an_expiry_twice(world):
 
 
 @pytest.mark.parametrize(("wanted", "libraries"), [(b"functions", [b"library"]), (b"", [])])
-def test_rdb_filter_only_sends_functions_or_nothing(world, wanted: bytes, libraries: list[bytes]):
-    primary = world.add(7001).start()
+def test_rdb_filter_only_sends_functions_or_nothing(world, primary, wanted, libraries):
     primary.source.functions = [b"library"]
     primary.call("SET", "k", "v")
     client = primary.connect()
@@ -92,8 +86,7 @@ def test_rdb_filter_only_sends_functions_or_nothing(world, wanted: bytes, librar
 # -- fields that expire
 
 
-def test_a_replica_that_cannot_load_field_expiries_is_refused_for_a_while(world):
-    primary = world.add(7001).start()
+def test_a_replica_that_cannot_load_field_expiries_is_refused_for_a_while(world, primary):
     primary.call("HSET", "h", "f", "v")
     primary.call("HPEXPIRE", "h", 10_000_000, "FIELDS", 1, "f")
     old = primary.connect()
@@ -110,8 +103,7 @@ def test_a_replica_that_cannot_load_field_expiries_is_refused_for_a_while(world)
     assert b"REDIS0012" in ask(primary.connect())
 
 
-def test_a_new_replica_may_repeat_a_broken_sync_at_once(world):
-    primary = world.add(7001).start()
+def test_a_new_replica_may_repeat_a_broken_sync_at_once(world, primary):
     primary.call("SADDEX", "s", "EX", 10_000, "MEMBERS", 1, "a")
     for _ in range(2):
         replica = primary.connect()
@@ -120,8 +112,7 @@ def test_a_new_replica_may_repeat_a_broken_sync_at_once(world):
         replica.disconnect()
 
 
-def test_valkey_9_replicas_receive_the_valkey_format(world):
-    primary = world.add(7001).start()
+def test_valkey_9_replicas_receive_the_valkey_format(world, primary):
     primary.call("HSET", "h", "f", "v")
     primary.call("HPEXPIRE", "h", 10_000_000, "FIELDS", 1, "f")
     for version, magic in ((b"9.0.1", b"VALKEY080"), (b"8.1.0", b"REDIS0012"), (b"odd", b"REDIS0012")):
@@ -151,21 +142,18 @@ class Libraries(FunctionLibraries):
         self.loaded.clear()
 
 
-def test_function_libraries_are_replicated(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_function_libraries_are_replicated(primary, replica):
     libraries = Libraries()
     replica.engine.scripting.functions = libraries
     primary.source.functions = [b"one", b"two"]
     replaced: list[list[bytes]] = []
     replica.engine.storage.on_data_replaced.append(replaced.append)
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    replica.sync_with(primary)
     assert libraries.loaded == [b"one", b"two"]
     assert replaced == [[b"one", b"two"]]
 
 
-def test_an_invalid_function_library_leaves_the_old_data(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_an_invalid_function_library_leaves_the_old_data(world, primary, replica):
     libraries = Libraries()
     libraries.loaded = [b"own"]
     replica.engine.scripting.functions = libraries
@@ -180,27 +168,23 @@ def test_an_invalid_function_library_leaves_the_old_data(world):
     assert libraries.loaded == [b"one"]
 
 
-def test_a_replica_without_functions_logs_the_libraries_it_drops(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_a_replica_without_functions_logs_the_libraries_it_drops(primary, replica):
     replica.engine.scripting.functions = None
     primary.source.functions = [b"one"]
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    replica.sync_with(primary)
     assert replica.said("1 function libraries of the primary cannot be kept here")
 
 
 # -- time slices
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("mode", ["disabled", "flush-before-load"])
 def test_loading_and_applying_run_in_time_slices(world, mode: str):
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load=mode).start()
     replica.engine.scheduler.urgent_budget_ns = -1
-    for number in range(3000):
-        primary.call("SET", f"key{number}", "x" * 50)
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    primary.fill(3000, 50)
+    replica.sync_with(primary)
     client = primary.connect()
     client.send(b"*3\r\n$5\r\nRPUSH\r\n$1\r\nl\r\n$1\r\nx\r\n" * 5000)
     world.run(5)
@@ -221,8 +205,7 @@ def test_key_load_delay_slows_loading(world):
 
 
 @pytest.mark.medium
-def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world):
-    primary = world.add(7001).start()
+def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world, primary):
     replica = world.add_replica(primary, 7002)
     primary_link = replica.replication.primary_link
     piece = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100\r\n" + b"x" * 100 + b"\r\n"
@@ -234,8 +217,7 @@ def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world):
     assert not primary_link._is_paused
 
 
-def test_the_stream_waits_while_a_snapshot_of_the_replica_keeps_too_much(world):
-    primary = world.add(7001).start()
+def test_the_stream_waits_while_a_snapshot_of_the_replica_keeps_too_much(world, primary):
     replica = world.add_replica(primary, 7002)
     form = RdbForm(replica.engine.keyspace, [], [], 0, compress=False, checksum=False)
     snapshot = forkless_snapshots(replica.engine).begin(form)
@@ -252,8 +234,7 @@ def test_the_stream_waits_while_a_snapshot_of_the_replica_keeps_too_much(world):
 
 
 @pytest.mark.interpreted
-def test_an_exception_while_loading_is_logged_and_the_sync_repeated(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_an_exception_while_loading_is_logged_and_the_sync_repeated(primary, replica):
     fails = [True]
 
     def broken(aux: dict[bytes, bytes], functions: list[bytes]) -> None:
@@ -262,14 +243,12 @@ def test_an_exception_while_loading_is_logged_and_the_sync_repeated(world):
             raise ValueError("a defect")
 
     replica.replication.primary_link.on_replaced = broken
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    replica.sync_with(primary)
     assert replica.said("a defect")
 
 
 @pytest.mark.interpreted
-def test_an_exception_while_sending_to_replicas_is_logged_and_sending_goes_on(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_an_exception_while_sending_to_replicas_is_logged_and_sending_goes_on(primary, replica):
     primary.call("SET", "k", "v")
     before = primary.replication.primary.pump
     fails = [True]
@@ -281,16 +260,13 @@ def test_an_exception_while_sending_to_replicas_is_logged_and_sending_goes_on(wo
         return before()
 
     primary.replication.primary.pump = broken  # type: ignore[method-assign]
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    replica.sync_with(primary)
     assert primary.said("a defect")
 
 
-def test_a_replica_promoted_during_a_sync_is_empty_and_has_a_new_history(world):
-    primary = world.add(7001).start()
+def test_a_replica_promoted_during_a_sync_is_empty_and_has_a_new_history(world, primary):
     replica = world.add(7002, repl_diskless_load="flush-before-load").start()
-    for number in range(3000):
-        primary.call("SET", f"key{number}", "x" * 50)
+    primary.fill(3000, 50)
     replica.follow(primary)
     world.run_until(lambda: replica.engine.keyspace.total_keys() > 0)
     assert replica.call("REPLICAOF", "NO", "ONE").startswith(b"-LOADING")
@@ -304,12 +280,10 @@ def test_a_replica_promoted_during_a_sync_is_empty_and_has_a_new_history(world):
 
 
 @pytest.mark.medium
-def test_a_lost_link_discards_data_loaded_beside_the_old(world):
-    primary = world.add(7001).start()
+def test_a_lost_link_discards_data_loaded_beside_the_old(world, primary):
     replica = world.add(7002, repl_diskless_load="swapdb").start()
     replica.call("SET", "old", "1")
-    for number in range(3000):
-        primary.call("SET", f"key{number}", "x" * 50)
+    primary.fill(3000, 50)
     replica.follow(primary)
     world.run_until(lambda: replica.replication.primary_link.incoming is not None)
     world.run_until(lambda: (incoming := replica.replication.primary_link.incoming) is not None and incoming.keys() > 0)
@@ -322,8 +296,7 @@ def test_a_lost_link_discards_data_loaded_beside_the_old(world):
     assert replica.digest() == primary.digest()
 
 
-def test_stopping_the_server_closes_a_snapshot_in_progress(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_stopping_the_server_closes_a_snapshot_in_progress(world, primary, replica):
     primary.source.takes = 1000
     replica.follow(primary)
     world.run(0.2)

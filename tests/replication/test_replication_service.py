@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 from twisted.internet.pollreactor import PollReactor
+from twisted.protocols.wire import Echo
 
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
 from miniredis.persistence.child import start_silent_child
@@ -19,6 +20,7 @@ from miniredis.replication.interfaces import ConnectionUser, Snapshot, SnapshotR
 from miniredis.replication.link import TcpNetwork
 from miniredis.replication.service import FileStorage, ForkedSource, ReplicationService
 from miniredis.testing.memory import MemoryServer
+from server.test_endpoint import Made
 
 
 @pytest.fixture
@@ -170,20 +172,15 @@ def turn(reactor: PollReactor, until: Callable[[], bool]) -> None:
 
 
 def echo(reactor: PollReactor) -> tuple[int, list[object]]:
-    from twisted.internet.protocol import Factory
-    from twisted.protocols.wire import Echo
+    factory = Made(Echo)
+    return reactor.listenTCP(0, factory, interface="127.0.0.1").getHost().port, factory.made
 
-    made: list[object] = []
 
-    class Kept(Echo):
-        def connectionMade(self) -> None:
-            made.append(self.transport)
-
-    factory = Factory()
-    factory.protocol = Kept
-    port = reactor.listenTCP(0, factory, interface="127.0.0.1")
-    number: int = port.getHost().port
-    return number, made
+def linked(reactor: PollReactor, port: int, server: MemoryServer | None = None):
+    user = User()
+    link = TcpNetwork((server or MemoryServer()).engine, reactor).connect("127.0.0.1", port, user, 5)
+    turn(reactor, lambda: user.reported == ["made"])
+    return link, user
 
 
 def test_a_tcp_link_carries_bytes_and_reports_its_end(reactor: PollReactor):
@@ -203,7 +200,7 @@ def test_a_tcp_link_carries_bytes_and_reports_its_end(reactor: PollReactor):
     assert "later" not in user.reported
     link.resume()
     turn(reactor, lambda: "later" in user.reported)
-    made[0].loseConnection()  # type: ignore[attr-defined]
+    made[0].transport.loseConnection()
     turn(reactor, lambda: user.reported[-1].startswith("lost"))
     link.close()
     link.pause()
@@ -211,10 +208,8 @@ def test_a_tcp_link_carries_bytes_and_reports_its_end(reactor: PollReactor):
 
 
 def test_a_link_sends_at_once_and_keeps_the_order_when_the_kernel_is_full(reactor: PollReactor):
-    user = User()
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        link = TcpNetwork(MemoryServer().engine, reactor).connect("127.0.0.1", listener.getsockname()[1], user, 5)
-        turn(reactor, lambda: user.reported == ["made"])
+        link, user = linked(reactor, listener.getsockname()[1])
         with listener.accept()[0] as peer:
             peer.settimeout(30)
             link.send(b"ack")
@@ -236,10 +231,8 @@ def test_a_link_sends_at_once_and_keeps_the_order_when_the_kernel_is_full(reacto
 
 
 def test_a_paused_link_reads_what_the_system_has_received_on_demand(reactor: PollReactor):
-    user = User()
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        link = TcpNetwork(MemoryServer().engine, reactor).connect("127.0.0.1", listener.getsockname()[1], user, 5)
-        turn(reactor, lambda: user.reported == ["made"])
+        link, user = linked(reactor, listener.getsockname()[1])
         link.pause()
         with listener.accept()[0] as peer:
             peer.sendall(b"last words")
@@ -276,9 +269,7 @@ def test_a_refused_connection_is_reported_as_lost(reactor: PollReactor):
 def test_an_exception_in_a_handler_closes_only_its_link(reactor: PollReactor):
     server = MemoryServer()
     port, _ = echo(reactor)
-    user = User()
-    link = TcpNetwork(server.engine, reactor).connect("127.0.0.1", port, user, 5)
-    turn(reactor, lambda: user.reported == ["made"])
+    link, user = linked(reactor, port, server)
     user.fails = True
     link.send(b"x")
     turn(reactor, lambda: len(user.reported) == 2)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import pytest
 
 from miniredis.datatypes.table import UnreadableValue
@@ -78,20 +80,13 @@ def test_loading_waits_for_more_bytes_of_a_snapshot():
     incoming.put_in_place()
 
 
-def fill(node: Node, keys: int) -> None:
-    for number in range(0, keys, 100):
-        node.call("MSET", *[word for place in range(number, number + 100) for word in (f"key{place}", "x" * 10)])
-
-
 @pytest.mark.medium
 @pytest.mark.interpreted
-def test_new_data_is_checked_first_when_memory_cannot_hold_both(world, monkeypatch: pytest.MonkeyPatch):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    fill(primary, 20000)
+def test_new_data_is_checked_first_when_memory_cannot_hold_both(world, primary, replica, monkeypatch):
+    primary.fill(20000, 10)
     replica.call("SET", "own", "1")
     replica.storage.is_short = True
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    replica.sync_with(primary)
     assert replica.said("the new data is checked first")
     assert replica.digest() == primary.digest()
     replica.call("REPLICAOF", "NO", "ONE")
@@ -106,7 +101,7 @@ def test_new_data_is_checked_first_when_memory_cannot_hold_both(world, monkeypat
 @pytest.mark.medium
 def test_a_sync_without_memory_and_without_a_file_is_ended(world):
     primary, replica = world.add(7001).start(), world.add(7002, repl_diskless_load="swapdb").start()
-    fill(primary, 20000)
+    primary.fill(20000, 10)
     replica.call("SET", "own", "1")
     replica.storage.is_short = True
     replica.follow(primary)
@@ -114,8 +109,7 @@ def test_a_sync_without_memory_and_without_a_file_is_ended(world):
     assert replica.call("GET", "own") == b"$1\r\n1\r\n"
 
 
-def test_a_replica_stops_at_a_command_it_cannot_run_and_reports_it(world):
-    primary = world.add(7001).start()
+def test_a_replica_stops_at_a_command_it_cannot_run_and_reports_it(world, primary):
     replica = world.add_replica(primary, 7002)
     below = world.add_replica(replica, 7003)
     replica.engine.commands.rename(b"setrange", b"")
@@ -143,8 +137,7 @@ def test_a_replica_stops_at_a_command_it_cannot_run_and_reports_it(world):
     world.run_until(replica.is_in_step, 2)
 
 
-def test_a_replica_with_fewer_databases_stops_at_select(world):
-    primary = world.add(7001).start()
+def test_a_replica_with_fewer_databases_stops_at_select(world, primary):
     replica = world.add_replica(primary, 7002, databases="2")
     primary.call("SELECT", 5)
     primary.call("SET", "a", "1")
@@ -160,13 +153,9 @@ def test_file_storage_compares_free_memory_with_the_data():
     assert not FileStorage(engine).is_memory_short()
 
 
-def test_a_replica_that_could_not_read_its_disk_tries_again_soon(world):
-    def fail(ctx, argv):
-        raise UnreadableValue(b"ERR not now")
-
-    primary = world.add(7001).start()
+def test_a_replica_that_could_not_read_its_disk_tries_again_soon(world, primary):
     replica = world.add_replica(primary, 7002)
-    replica.engine.commands.find([b"INCR"]).run = fail
+    replica.engine.commands.find([b"INCR"]).run = Mock(side_effect=UnreadableValue(b"ERR not now"))
     primary.call("INCR", "a")
     world.run_until(lambda: replica.said("not now"))
     world.run_until(replica.is_in_step, 10)

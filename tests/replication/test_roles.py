@@ -15,8 +15,7 @@ def pair(world: ServerNetwork, **options: str) -> tuple[Node, Node]:
     """A primary and its replica, in step."""
     primary, replica = world.add(7001, **options).start(), world.add(7002, **options).start()
     primary.call("SET", "before", "1")
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    replica.sync_with(primary)
     world.run(1.1)
     return primary, replica
 
@@ -30,8 +29,7 @@ def pair(world: ServerNetwork, **options: str) -> tuple[Node, Node]:
 def test_a_full_sync_copies_all_data_in_every_mode(world, diskless: str, mode: str):
     primary = world.add(7001, repl_diskless_sync=diskless).start()
     replica = world.add(7002, repl_diskless_load=mode).start()
-    for number in range(2000):
-        primary.call("SET", f"key{number}", "x" * 20)
+    primary.fill(2000, 20)
     primary.call("SELECT", 3)
     primary.call("RPUSH", "list", "a", "b")
     replica.call("SET", "old", "data")
@@ -83,8 +81,7 @@ def test_a_replica_that_connects_while_a_file_is_written_receives_that_file(worl
     assert first.digest() == second.digest() == primary.digest()
 
 
-def test_the_next_diskless_sync_starts_when_the_last_one_is_sent(world):
-    primary = world.add(7001).start()
+def test_the_next_diskless_sync_starts_when_the_last_one_is_sent(world, primary):
     primary.call("SET", "large", "x" * 200_000)
     primary.source.takes = 200
     first, second = world.add(7002).start(), world.add(7003).start()
@@ -114,8 +111,7 @@ def test_a_failed_snapshot_is_repeated(world, diskless: str, failure: str):
     world.run_until(replica.is_in_step)
 
 
-def test_a_full_disk_on_the_replica_fails_the_sync_and_keeps_the_old_data(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_a_full_disk_on_the_replica_fails_the_sync_and_keeps_the_old_data(world, primary, replica):
     replica.call("SET", "old", "data")
     replica.storage.is_full = True
     replica.follow(primary)
@@ -131,11 +127,9 @@ def test_a_full_disk_on_the_replica_fails_the_sync_and_keeps_the_old_data(world)
 
 
 @pytest.mark.medium
-def test_a_sync_interrupted_while_loading_leaves_no_partial_data(world):
-    primary = world.add(7001).start()
+def test_a_sync_interrupted_while_loading_leaves_no_partial_data(world, primary):
     replica = world.add(7002, repl_diskless_load="flush-before-load").start()
-    for number in range(3000):
-        primary.call("SET", f"key{number}", "x" * 50)
+    primary.fill(3000, 50)
     replica.follow(primary)
     world.run_until(lambda: replica.engine.keyspace.total_keys() > 0)
     assert replica.engine.admission.gates & GATE_LOADING
@@ -149,8 +143,7 @@ def test_a_sync_interrupted_while_loading_leaves_no_partial_data(world):
     assert replica.digest() == primary.digest()
 
 
-def test_a_corrupt_snapshot_is_refused_and_the_sync_repeated(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_a_corrupt_snapshot_is_refused_and_the_sync_repeated(world, primary, replica):
     primary.call("SET", "key", "value")
     primary.source.takes = 10
     replica.follow(primary)
@@ -162,8 +155,7 @@ def test_a_corrupt_snapshot_is_refused_and_the_sync_repeated(world):
     world.run_until(replica.is_in_step)
 
 
-def test_a_read_error_of_the_received_snapshot_is_logged(world):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_a_read_error_of_the_received_snapshot_is_logged(world, primary, replica):
     replica.storage.is_broken = True
     replica.follow(primary)
     world.run_until(lambda: replica.said("Input/output error"))
@@ -172,20 +164,17 @@ def test_a_read_error_of_the_received_snapshot_is_logged(world):
 
 
 @pytest.mark.parametrize("change", ["deletes", "brings"])
-def test_a_full_sync_counts_as_a_change_of_watched_keys(world, change):
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_a_full_sync_counts_as_a_change_of_watched_keys(primary, replica, change):
     (replica if change == "deletes" else primary).call("SET", "key", "v")
     client = replica.connect()
     client.call(b"WATCH", b"key")
-    replica.follow(primary)
-    world.run_until(replica.is_in_step)
+    replica.sync_with(primary)
     client.call(b"MULTI")
     client.call(b"PING")
     assert client.call(b"EXEC") == b"*-1\r\n"
 
 
-def test_a_member_keeps_its_id_if_the_group_begins_within_its_handshake(world):
-    primary = world.add(7001).start()
+def test_a_member_keeps_its_id_if_the_group_begins_within_its_handshake(primary):
     client = primary.connect()
     client.call(b"REPLCONF", b"capa", b"sync:000000:0:new")
     assert client.call(b"REPLCONF", b"member", b"%b:%b:0" % (b"1" * 16, b"2" * 16)).startswith(b"-ERR Unrecognized")
@@ -256,8 +245,7 @@ def test_an_old_primary_with_writes_of_its_own_needs_a_full_sync(world):
     replica.call("SLAVEOF", "no", "one")
     replica.call("SET", "kept", "1")
     world.cut = set()
-    primary.follow(replica)
-    world.run_until(primary.is_in_step)
+    primary.sync_with(replica)
     world.run(0.1)
     assert primary.call("EXISTS", "lost", "kept") == b":1\r\n"
     assert replica.info("sync_full", "stats") == "1"
@@ -274,8 +262,7 @@ def test_a_chain_of_replicas_shares_one_history(world):
     assert len({node.info("master_repl_offset") for node in (primary, middle, last)}) == 1
     primary.client.disconnect()
     middle.crash()
-    last.follow(primary)
-    world.run_until(last.is_in_step)
+    last.sync_with(primary)
     assert primary.info("sync_partial_ok", "stats") == "1"
 
 
@@ -399,8 +386,7 @@ def test_repl_timeout_disconnects_a_silent_replica(world):
 def test_both_sides_end_a_sync_without_progress(world):
     world.slowest_s = 0.1
     primary, replica = world.add(7001, repl_timeout="5").start(), world.add(7002, repl_timeout="5").start()
-    for number in range(3000):
-        primary.call("SET", f"key{number}", "x" * 50)
+    primary.fill(3000, 50)
     replica.follow(primary)
     world.run_until(lambda: int(replica.info("master_sync_read_bytes") or 0) > 0)
     world.cut = {(7001, 7002)}

@@ -14,7 +14,7 @@ from miniredis.replication.incoming import Payload
 from miniredis.replication.stream import FAILURES_LOGGED, PrimaryStream
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryServer
-from replication.world import ServerNetwork
+from replication.fakes import stream_of
 
 ID = b"a" * 40
 
@@ -38,12 +38,8 @@ def until_asked(talk: Handshake) -> bytes:
 def test_a_handshake_announces_the_replica_and_requests_a_full_sync():
     talk, _ = handshake()
     assert talk.take(b"+PONG") == Outcome.WAIT
-    assert talk.output == b"".join(
-        [
-            encode_command([b"REPLCONF", b"listening-port", b"7002"]),
-            encode_command([b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]),
-            encode_command([b"REPLCONF", b"version", b"9.1.0"]),
-        ]
+    assert talk.output == stream_of(
+        "REPLCONF listening-port 7002; REPLCONF capa eof capa psync2; REPLCONF version 9.1.0"
     )
     assert talk.take(b"+OK") == Outcome.WAIT
     assert talk.output == b""
@@ -143,20 +139,9 @@ def stream() -> tuple[MemoryServer, PrimaryStream, list[bytes], list[int]]:
     return server, applying, passed, asked
 
 
-SENT = b"".join(
-    [
-        encode_command([b"SELECT", b"1"]),
-        encode_command([b"SET", b"k", b"1"]),
-        b"\r\n",
-        encode_command([b"MULTI"]),
-        encode_command([b"INCR", b"k"]),
-        encode_command([b"INCR", b"k"]),
-        encode_command([b"EXEC"]),
-        encode_command([b"REPLCONF", b"GETACK", b"*"]),
-        encode_command([b"RPUSH", b"l", b"x" * 70_000]),
-        encode_command([b"REPLCONF", b"OTHER", b"1"]),
-        b"\n",
-    ]
+SENT = b"%b\r\n%b\n" % (
+    stream_of("SELECT 1; SET k 1"),
+    stream_of(f"MULTI; INCR k; INCR k; EXEC; REPLCONF GETACK *; RPUSH l {'x' * 70_000}; REPLCONF OTHER 1"),
 )
 
 
@@ -240,8 +225,7 @@ def test_a_stream_whose_session_was_closed_applies_nothing():
         (b"x" * 5000, "a line without end"),
     ],
 )
-def test_an_invalid_reply_in_the_handshake_ends_the_link(sent: bytes, reported: str):
-    world = ServerNetwork()
+def test_an_invalid_reply_in_the_handshake_ends_the_link(world, sent, reported):
     world.add(7001).start()
     replica = world.add(7002).start()
     primary_link = replica.replication.primary_link
@@ -259,9 +243,7 @@ def test_an_invalid_reply_in_the_handshake_ends_the_link(sent: bytes, reported: 
         (b"$x\r\n", "Bad protocol from MASTER"),
     ],
 )
-def test_an_invalid_snapshot_header_ends_the_link(header: bytes, reported: str):
-    world = ServerNetwork()
-    primary, replica = world.add(7001).start(), world.add(7002).start()
+def test_an_invalid_snapshot_header_ends_the_link(world, primary, replica, header, reported):
     primary.source.takes = 1000
     replica.follow(primary)
     world.run(0.01)
@@ -273,9 +255,7 @@ def test_an_invalid_snapshot_header_ends_the_link(header: bytes, reported: str):
     assert replica.said(reported)
 
 
-def test_a_protocol_error_in_the_stream_ends_the_link_and_the_replica_syncs_again():
-    world = ServerNetwork()
-    primary = world.add(7001).start()
+def test_a_protocol_error_in_the_stream_ends_the_link_and_the_replica_syncs_again(world, primary):
     replica = world.add_replica(primary, 7002)
     replica.replication.primary_link.link_received(b"*1\r\n:5\r\n")
     assert replica.said("Protocol error in the stream of the MASTER")

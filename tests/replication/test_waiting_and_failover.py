@@ -22,6 +22,11 @@ def pair(world: ServerNetwork) -> tuple[Node, Node]:
     return primary, replica
 
 
+def leave_behind(primary: Node, replica: Node) -> None:
+    replica.is_paused = True
+    primary.call("SET", "k", "v")
+
+
 class Log(LogBuffer):
     """A log that is durable up to `safe`, which the test sets."""
 
@@ -44,6 +49,16 @@ def open_log(node: Node) -> Log:
     return log
 
 
+@pytest.fixture
+def primary(pair):
+    return pair[0]
+
+
+@pytest.fixture
+def replica(pair):
+    return pair[1]
+
+
 # -- WAIT
 
 
@@ -52,8 +67,7 @@ def test_a_timeout_that_overflows_the_clock_is_refused(pair: tuple[Node, Node], 
     assert pair[0].connect().call(*words, b"9223372036854775800") == b"-ERR timeout is out of range\r\n"
 
 
-def test_wait_ends_when_enough_replicas_have_acknowledged(world, pair: tuple[Node, Node]):
-    primary, _ = pair
+def test_wait_ends_when_enough_replicas_have_acknowledged(world, primary):
     client = primary.connect()
     client.call(b"SET", b"k", b"v")
     assert client.call(b"WAIT", b"1", b"0") == b""
@@ -62,8 +76,7 @@ def test_wait_ends_when_enough_replicas_have_acknowledged(world, pair: tuple[Nod
     assert client.call(b"WAIT", b"1", b"0") in (b":1\r\n", b"")
 
 
-def test_wait_ends_at_its_timeout(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_wait_ends_at_its_timeout(world, primary, replica):
     replica.is_paused = True
     client = primary.connect()
     client.call(b"SET", b"k", b"v")
@@ -75,8 +88,7 @@ def test_wait_ends_at_its_timeout(world, pair: tuple[Node, Node]):
 
 
 @pytest.mark.interpreted
-def test_a_wait_that_timed_out_is_freed_without_the_garbage_collector(world, pair: tuple[Node, Node]):
-    primary, _ = pair
+def test_a_wait_that_timed_out_is_freed_without_the_garbage_collector(world, primary):
     assert primary.connect().call(b"WAIT", b"2", b"500") == b""
     [reference] = map(weakref.ref, primary.engine.clients.waiting.waiters.values())
     gc.collect(1)  # makes it old
@@ -84,8 +96,7 @@ def test_a_wait_that_timed_out_is_freed_without_the_garbage_collector(world, pai
     assert reference() is None
 
 
-def test_wait_ends_by_client_unblock_and_by_disconnection(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_wait_ends_by_client_unblock_and_by_disconnection(world, primary, replica):
     replica.is_paused = True
     client, gone = primary.connect(), primary.connect()
     client.call(b"SET", b"k", b"v")
@@ -99,17 +110,14 @@ def test_wait_ends_by_client_unblock_and_by_disconnection(world, pair: tuple[Nod
     assert primary.engine.clients.waiting.is_empty()
 
 
-def test_wait_within_a_transaction_replies_at_once(pair: tuple[Node, Node]):
-    primary, replica = pair
-    replica.is_paused = True
-    primary.call("SET", "k", "v")
+def test_wait_within_a_transaction_replies_at_once(primary, replica):
+    leave_behind(primary, replica)
     primary.call("MULTI")
     primary.call("WAIT", 1, 0)
     assert primary.call("EXEC") == b"*1\r\n:0\r\n"
 
 
-def test_replicaof_unblocks_all_waiting_clients(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_replicaof_unblocks_all_waiting_clients(world, primary, replica):
     blocked, waiting = primary.connect(), primary.connect()
     blocked.call(b"BLPOP", b"list", b"0")
     replica.is_paused = True
@@ -120,8 +128,7 @@ def test_replicaof_unblocks_all_waiting_clients(world, pair: tuple[Node, Node]):
         assert client.received().startswith(b"-UNBLOCKED force unblock from blocking operation")
 
 
-def test_waitaof_waits_for_the_logs_of_the_primary_and_of_replicas(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_waitaof_waits_for_the_logs_of_the_primary_and_of_replicas(world, primary, replica):
     ours, theirs = open_log(primary), open_log(replica)
     client = primary.connect()
     client.call(b"SET", b"k", b"v")
@@ -154,8 +161,7 @@ def test_waitaof_checks_its_arguments(pair: tuple[Node, Node], words: str, reply
 # -- FAILOVER
 
 
-def test_failover_holds_writes_and_refuses_them_after_the_change_of_roles(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_failover_holds_writes_and_refuses_them_after_the_change_of_roles(world, primary, replica):
     primary.call("SET", "k", "v", "PX", 50)
     assert primary.call("FAILOVER") == b"+OK\r\n"
     assert primary.info("master_failover_state") == FailoverState.WAITING_FOR_SYNC.value
@@ -172,8 +178,7 @@ def test_failover_holds_writes_and_refuses_them_after_the_change_of_roles(world,
     assert replica.info("sync_full", "stats") == "0"
 
 
-def test_failover_reaches_a_replica_that_serves_no_stale_data(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_failover_reaches_a_replica_that_serves_no_stale_data(world, primary, replica):
     other = world.add_replica(primary, 7003)
     replica.call("CONFIG", "SET", "replica-serve-stale-data", "no")
     assert primary.call("FAILOVER", "TO", "10.0.0.1", 7002) == b"+OK\r\n"
@@ -184,8 +189,7 @@ def test_failover_reaches_a_replica_that_serves_no_stale_data(world, pair: tuple
     assert other.replication.replication_id() == replica.replication.replication_id()
 
 
-def test_failover_to_promotes_the_named_replica(world, pair: tuple[Node, Node]):
-    primary, _ = pair
+def test_failover_to_promotes_the_named_replica(world, primary):
     other = world.add_replica(primary, 7003)
     world.run(1.2)
     assert primary.call("FAILOVER", "TO", "10.0.0.1", 7003) == b"+OK\r\n"
@@ -193,8 +197,7 @@ def test_failover_to_promotes_the_named_replica(world, pair: tuple[Node, Node]):
     assert primary.replication.primary_address() == ("10.0.0.1", 7003)
 
 
-def test_failover_ends_at_its_timeout_when_no_replica_catches_up(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_failover_ends_at_its_timeout_when_no_replica_catches_up(world, primary, replica):
     replica.is_paused = True
     writer = primary.connect()
     assert primary.call("FAILOVER", "TIMEOUT", 500) == b"+OK\r\n"
@@ -205,10 +208,8 @@ def test_failover_ends_at_its_timeout_when_no_replica_catches_up(world, pair: tu
     assert primary.info("role") == "master"
 
 
-def test_failover_force_goes_on_after_the_timeout(world, pair: tuple[Node, Node]):
-    primary, replica = pair
-    replica.is_paused = True
-    primary.call("SET", "k", "v")
+def test_failover_force_goes_on_after_the_timeout(world, primary, replica):
+    leave_behind(primary, replica)
     assert primary.call("FAILOVER", "TO", "10.0.0.1", 7002, "FORCE", "TIMEOUT", 500) == b"+OK\r\n"
     world.run(0.8)
     assert primary.replication.failover_state() == FailoverState.IN_PROGRESS
@@ -217,11 +218,9 @@ def test_failover_force_goes_on_after_the_timeout(world, pair: tuple[Node, Node]
     assert primary.replication.failover_state() == FailoverState.NONE
 
 
-def test_failover_abort_ends_a_failover_in_both_states(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_failover_abort_ends_a_failover_in_both_states(world, primary, replica):
     assert primary.call("FAILOVER", "ABORT") == b"-ERR No failover in progress.\r\n"
-    replica.is_paused = True
-    primary.call("SET", "k", "v")
+    leave_behind(primary, replica)
     primary.call("FAILOVER", "TO", "10.0.0.1", 7002, "FORCE", "TIMEOUT", 500)
     assert primary.call("FAILOVER", "ABORT") == b"+OK\r\n"
     assert primary.call("SET", "k", "v") == b"+OK\r\n"
@@ -233,8 +232,7 @@ def test_failover_abort_ends_a_failover_in_both_states(world, pair: tuple[Node, 
     assert primary.call("SET", "k", "v") == b"+OK\r\n"
 
 
-def test_failover_ends_when_the_target_refuses(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_failover_ends_when_the_target_refuses(world, primary, replica):
     replica.replication.history.id = b"f" * 40
     assert primary.call("FAILOVER") == b"+OK\r\n"
     world.run_until(lambda: primary.said("Failover target rejected psync request"))
@@ -242,8 +240,7 @@ def test_failover_ends_when_the_target_refuses(world, pair: tuple[Node, Node]):
     assert primary.call("SET", "k", "v") == b"+OK\r\n"
 
 
-def test_failover_refuses_a_target_that_is_not_online(world, pair: tuple[Node, Node]):
-    primary, _ = pair
+def test_failover_refuses_a_target_that_is_not_online(world, primary):
     late = world.add(7003).start()
     primary.source.takes = 1000
     late.follow(primary)
@@ -252,10 +249,8 @@ def test_failover_refuses_a_target_that_is_not_online(world, pair: tuple[Node, N
     assert primary.call("FAILOVER", "TO", "10.0.0.1", 7009).startswith(b"-ERR FAILOVER target HOST and PORT is not")
 
 
-def test_psync_is_refused_during_a_failover(world, pair: tuple[Node, Node]):
-    primary, replica = pair
-    replica.is_paused = True
-    primary.call("SET", "k", "v")
+def test_psync_is_refused_during_a_failover(world, primary, replica):
+    leave_behind(primary, replica)
     primary.call("FAILOVER")
     client = primary.connect()
     assert client.call(b"PSYNC", b"?", b"-1") == b"-NOMASTERLINK Can't SYNC while failing over\r\n"
@@ -264,13 +259,11 @@ def test_psync_is_refused_during_a_failover(world, pair: tuple[Node, Node]):
 # -- stopping
 
 
-def test_a_stopping_primary_waits_for_its_replicas(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_a_stopping_primary_waits_for_its_replicas(world, primary, replica):
     reported: list[str] = []
     wait_for_replicas = primary.replication.wait_for_replicas
     assert not wait_for_replicas(10_000, lambda: reported.append("nobody lags"))
-    replica.is_paused = True
-    primary.call("SET", "k", "v")
+    leave_behind(primary, replica)
     assert not wait_for_replicas(0, lambda: reported.append("no time"))
     assert not replica.replication.wait_for_replicas(10_000, lambda: reported.append("no primary"))
     assert wait_for_replicas(10_000, lambda: reported.append("in step"))
@@ -287,11 +280,9 @@ def test_a_stopping_primary_waits_for_its_replicas(world, pair: tuple[Node, Node
     assert writer.received() == b"+OK\r\n"
 
 
-def test_the_wait_of_a_stopping_primary_has_a_timeout_and_can_be_cancelled(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_the_wait_of_a_stopping_primary_has_a_timeout_and_can_be_cancelled(world, primary, replica):
     reported: list[str] = []
-    replica.is_paused = True
-    primary.call("SET", "k", "v")
+    leave_behind(primary, replica)
     assert primary.replication.wait_for_replicas(1000, lambda: reported.append("time is over"))
     world.run(1.2)
     assert reported == ["time is over"]
@@ -304,10 +295,8 @@ def test_the_wait_of_a_stopping_primary_has_a_timeout_and_can_be_cancelled(world
     assert primary.call("SET", "k", "v") == b"+OK\r\n"
 
 
-def test_the_wait_of_a_stopping_primary_shows_its_time_and_who_lags(world, pair: tuple[Node, Node]):
-    primary, replica = pair
-    replica.is_paused = True
-    primary.call("SET", "k", "v")
+def test_the_wait_of_a_stopping_primary_shows_its_time_and_who_lags(world, primary, replica):
+    leave_behind(primary, replica)
     assert primary.replication.wait_for_replicas(5000, lambda: None)
     world.run(1)
     assert 3900 <= int(primary.info("shutdown_in_milliseconds", "server")) <= 4100
@@ -317,8 +306,7 @@ def test_the_wait_of_a_stopping_primary_shows_its_time_and_who_lags(world, pair:
     assert b"shutdown_in_milliseconds" not in primary.call("INFO", "server")
 
 
-def test_a_waiting_waitaof_fails_when_the_log_is_turned_off(world, pair: tuple[Node, Node]):
-    primary, _ = pair
+def test_a_waiting_waitaof_fails_when_the_log_is_turned_off(world, primary):
     open_log(primary)
     primary.call("SET", "k", "v")
     client = primary.connect()
@@ -331,8 +319,7 @@ def test_a_waiting_waitaof_fails_when_the_log_is_turned_off(world, pair: tuple[N
 # -- min-replicas-to-write
 
 
-def test_min_replicas_to_write_refuses_writes_without_enough_good_replicas(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_min_replicas_to_write_refuses_writes_without_enough_good_replicas(world, primary, replica):
     primary.call("CONFIG", "SET", "min-replicas-to-write", 1, "min-replicas-max-lag", 3)
     assert primary.info("min_slaves_good_slaves") == "1"
     assert primary.call("SET", "k", "v") == b"+OK\r\n"
@@ -349,8 +336,7 @@ def test_min_replicas_to_write_refuses_writes_without_enough_good_replicas(world
 # -- refused commands
 
 
-def test_replica_serve_stale_data_no_refuses_reads_without_a_link(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_replica_serve_stale_data_no_refuses_reads_without_a_link(world, primary, replica):
     replica.call("CONFIG", "SET", "replica-serve-stale-data", "no")
     assert replica.call("GET", "k") == b"$-1\r\n"
     primary.crash()
@@ -362,8 +348,7 @@ def test_replica_serve_stale_data_no_refuses_reads_without_a_link(world, pair: t
     assert replica.call("GET", "k") == b"$-1\r\n"
 
 
-def test_writes_made_on_a_replica_are_not_replicated(world, pair: tuple[Node, Node]):
-    _, replica = pair
+def test_writes_made_on_a_replica_are_not_replicated(world, replica):
     last = world.add_replica(replica, 7003)
     replica.call("CONFIG", "SET", "replica-read-only", "no")
     assert replica.call("SET", "local", "1") == b"+OK\r\n"
@@ -371,8 +356,7 @@ def test_writes_made_on_a_replica_are_not_replicated(world, pair: tuple[Node, No
     assert last.call("EXISTS", "local") == b":0\r\n"
 
 
-def test_a_replica_cannot_run_commands_over_its_link(pair: tuple[Node, Node]):
-    primary, _ = pair
+def test_a_replica_cannot_run_commands_over_its_link(primary):
     client = primary.connect()
     client.call(b"REPLCONF", b"listening-port", b"7009")
     client.call(b"PSYNC", b"?", b"-1")
@@ -382,16 +366,14 @@ def test_a_replica_cannot_run_commands_over_its_link(pair: tuple[Node, Node]):
     assert primary.call("EXISTS", "k") == b":0\r\n"
 
 
-def test_replicaof_is_refused_over_a_replicas_link(pair: tuple[Node, Node]):
-    primary, _ = pair
+def test_replicaof_is_refused_over_a_replicas_link(primary):
     session = primary.replication.primary.replicas[0].session
     reply = primary.engine.execute(session, [b"REPLICAOF", b"10.0.0.1", b"7009"])
     assert isinstance(reply, ReplyError)
     assert reply.message == b"ERR Command is not valid when client is a replica."
 
 
-def test_a_replica_ignores_maxmemory_unless_configured(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_a_replica_ignores_maxmemory_unless_configured(world, primary, replica):
     replica.call("CONFIG", "SET", "maxmemory", 100)
     primary.call("SET", "k", "x" * 1000)
     world.run(0.1)
@@ -405,8 +387,7 @@ def test_a_replica_ignores_maxmemory_unless_configured(world, pair: tuple[Node, 
 # -- clients
 
 
-def test_client_list_and_kill_cover_both_ends_of_the_link(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_client_list_and_kill_cover_both_ends_of_the_link(world, primary, replica):
     assert b" flags=S " in primary.call("CLIENT", "LIST", "TYPE", "replica")
     assert b" flags=M " in replica.call("CLIENT", "LIST", "TYPE", "master")
     assert replica.call("CLIENT", "KILL", "TYPE", "master") == b":1\r\n"
@@ -419,8 +400,7 @@ def test_client_list_and_kill_cover_both_ends_of_the_link(world, pair: tuple[Nod
     assert primary.info("sync_full", "stats") == "1"
 
 
-def test_role_and_info_show_the_offsets_of_both_sides(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_role_and_info_show_the_offsets_of_both_sides(world, primary, replica):
     offset = int(primary.info("master_repl_offset"))
     assert primary.call("ROLE") == (
         b"*3\r\n$6\r\nmaster\r\n:%d\r\n*1\r\n*3\r\n$8\r\n10.0.0.1\r\n$4\r\n7002\r\n$%d\r\n%d\r\n"
@@ -442,8 +422,7 @@ def test_replica_announce_ip_and_port_are_shown_by_the_primary(world):
     assert primary.info("slave0").startswith("ip=db.example,port=9999,state=online")
 
 
-def test_a_replica_logs_every_command_of_the_stream(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_a_replica_logs_every_command_of_the_stream(world, primary, replica):
     log = open_log(replica)
     client = primary.connect()
     for words in (b"MULTI", b"INCR a", b"INCR b", b"EXEC", b"INCR c", b"MULTI", b"INCR d", b"EXEC", b"INCR e"):
@@ -454,8 +433,7 @@ def test_a_replica_logs_every_command_of_the_stream(world, pair: tuple[Node, Nod
     )
 
 
-def test_monitor_on_a_replica_shows_the_stream(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_monitor_on_a_replica_shows_the_stream(world, primary, replica):
     watcher = replica.connect()
     watcher.call(b"MONITOR")
     primary.call("SET", "k", "v")
@@ -463,8 +441,7 @@ def test_monitor_on_a_replica_shows_the_stream(world, pair: tuple[Node, Node]):
     assert b'"SET" "k" "v"' in watcher.received()
 
 
-def test_publish_is_replicated(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_publish_is_replicated(world, primary, replica):
     subscriber = replica.connect()
     subscriber.call(b"SUBSCRIBE", b"channel")
     primary.call("PUBLISH", "channel", "hello")
@@ -472,8 +449,7 @@ def test_publish_is_replicated(world, pair: tuple[Node, Node]):
     assert subscriber.received() == b"*3\r\n$7\r\nmessage\r\n$7\r\nchannel\r\n$5\r\nhello\r\n"
 
 
-def test_clients_blocked_on_a_replica_are_served_by_the_stream(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_clients_blocked_on_a_replica_are_served_by_the_stream(world, primary, replica):
     reader = replica.connect()
     reader.call(b"XREAD", b"BLOCK", b"0", b"STREAMS", b"s", b"$")
     primary.call("XADD", "s", "1-1", "f", "v")
@@ -504,8 +480,7 @@ def test_masterauth_authenticates_a_replica(world, user: str, password: str):
     world.run_until(replica.is_in_step)
 
 
-def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world, pair: tuple[Node, Node]):
-    primary, replica = pair
+def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world, primary, replica):
     reported: list[str] = []
     replica.replication.on_role_changed.append(lambda: reported.append("role"))
     replica.replication.on_link_changed.append(lambda: reported.append("link"))
@@ -534,9 +509,8 @@ def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world
 # -- busy scripts
 
 
-def test_the_stream_waits_while_a_script_runs_on_the_replica(world, pair: tuple[Node, Node]):
+def test_the_stream_waits_while_a_script_runs_on_the_replica(world, primary, replica):
     """As in Redis, the stream is buffered meanwhile: the data must not change while a script runs."""
-    primary, replica = pair
     replica.engine.admission.gates |= GATE_BUSY
     for number in range(100):
         primary.call("SET", f"key{number}", "v")
@@ -549,10 +523,8 @@ def test_the_stream_waits_while_a_script_runs_on_the_replica(world, pair: tuple[
     assert replica.replication.offset() == primary.replication.offset()
 
 
-def test_a_failover_waits_while_a_script_runs_on_the_primary(world, pair: tuple[Node, Node]):
-    primary, replica = pair
-    replica.is_paused = True
-    primary.call("SET", "k", "v")
+def test_a_failover_waits_while_a_script_runs_on_the_primary(world, primary, replica):
+    leave_behind(primary, replica)
     assert primary.call("FAILOVER") == b"+OK\r\n"
     primary.engine.admission.gates |= GATE_BUSY
     connected = primary.replication.primary.replicas[0]

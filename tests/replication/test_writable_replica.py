@@ -8,11 +8,6 @@ from replication.world import Node, ServerNetwork
 
 
 @pytest.fixture
-def primary(world: ServerNetwork) -> Node:
-    return world.add(7001).start()
-
-
-@pytest.fixture
 def replica(world: ServerNetwork, primary: Node) -> Node:
     return world.add_replica(primary, 7002, replica_read_only="no")
 

@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from random import Random
 
+from machines.engines import build_engine_quickly
 from miniredis.app.checklist import Checklist
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
@@ -68,8 +69,7 @@ class ServerNetwork(Network):
     def add_replica(self, primary: Node, port: int, **options: str) -> Node:
         """Start a server, and run until it is in step with this primary."""
         replica = self.add(port, **options).start()
-        replica.follow(primary)
-        self.run_until(replica.is_in_step)
+        replica.sync_with(primary)
         return replica
 
     def break_connections(self) -> None:
@@ -193,7 +193,6 @@ class Connection:
                 queue.appendleft(data[place:])
                 data = data[:place]
             if to_far:
-                assert self.port is not None
                 self.port.receive(data)
             elif self.user is not None:
                 self.user.link_received(data)
@@ -296,7 +295,7 @@ class Node(MemoryServer):
             config.assign(name.replace("_", "-"), value.encode())
         # A restarted process draws other ids than before.
         world.births += 1
-        super().__init__(config, world.births)
+        super().__init__(config, world.births, build=build_engine_quickly)
         self.world = world
         self.number = number
         self.clock = world.clock
@@ -357,6 +356,14 @@ class Node(MemoryServer):
 
     def follow(self, other: Node) -> None:
         assert self.call("REPLICAOF", "10.0.0.1", other.number).startswith(b"+OK")
+
+    def sync_with(self, primary: Node) -> None:
+        self.follow(primary)
+        self.world.run_until(self.is_in_step)
+
+    def fill(self, count: int, size: int) -> None:
+        """Set key0, key1 and so on to values of this size."""
+        self.call("MSET", *[word for number in range(count) for word in (f"key{number}", "x" * size)])
 
     def is_in_step(self) -> bool:
         return self.replication.is_link_up()

@@ -16,8 +16,17 @@ def moved(world: SentinelNetwork) -> bool:
     return len(places) == 1 and places != {"10.0.0.1"}
 
 
-def test_sentinels_find_replicas_and_each_other():
-    world = small_world()
+def replace_primary(world: SentinelNetwork) -> None:
+    world.hosts["10.0.0.1"].is_up = False
+    world.run_until(lambda: moved(world), 5)
+
+
+@pytest.fixture
+def world():
+    return small_world()
+
+
+def test_sentinels_find_replicas_and_each_other(world):
     host = world.sentinels()[0]
     primary = host.sentinel.primaries["m"]
     assert sorted(primary.replicas) == ["10.0.0.2:6379", "10.0.0.3:6379"]
@@ -26,8 +35,7 @@ def test_sentinels_find_replicas_and_each_other():
     assert [b"known-replica", b"m", b"10.0.0.2", b"6379"] in host.disk
 
 
-def test_a_failed_primary_is_replaced_within_four_seconds():
-    world = small_world()
+def test_a_failed_primary_is_replaced_within_four_seconds(world):
     world.hosts["10.0.0.1"].is_up = False
     assert world.run_until(lambda: moved(world), 4) <= 4
     assert len(world.leaders) == 1
@@ -37,12 +45,10 @@ def test_a_failed_primary_is_replaced_within_four_seconds():
     assert [server.primary for server in world.data() if server.address == other] == [new]
 
 
-def test_the_replica_with_the_greatest_offset_is_promoted():
-    world = small_world()
+def test_the_replica_with_the_greatest_offset_is_promoted(world):
     world.hosts["10.0.0.3"].offset = 500  # type: ignore[attr-defined]
     world.run(11)
-    world.hosts["10.0.0.1"].is_up = False
-    world.run_until(lambda: moved(world), 5)
+    replace_primary(world)
     assert primary_address(world.sentinels()[0]) == "10.0.0.3"
 
 
@@ -52,15 +58,12 @@ def test_priority_precedes_offset_and_zero_excludes_a_replica():
     world.hosts["10.0.0.3"].offset = 500  # type: ignore[attr-defined]
     world.hosts["10.0.0.4"].priority = 10  # type: ignore[attr-defined]
     world.run(11)
-    world.hosts["10.0.0.1"].is_up = False
-    world.run_until(lambda: moved(world), 5)
+    replace_primary(world)
     assert primary_address(world.sentinels()[0]) == "10.0.0.4"
 
 
-def test_failover_events_are_published_in_order():
-    world = small_world()
-    world.hosts["10.0.0.1"].is_up = False
-    world.run_until(lambda: moved(world), 5)
+def test_failover_events_are_published_in_order(world):
+    replace_primary(world)
     leader = next(host for host in world.sentinels() if host.events_named("+elected-leader"))
     names = [name for _, name, _ in leader.events]
     order = [
@@ -86,16 +89,13 @@ def test_failover_events_are_published_in_order():
     assert leader.events_named("+switch-master")[0].startswith("m 10.0.0.1 6379 10.0.0.")
 
 
-def test_other_sentinels_learn_the_new_primary_from_the_leader():
-    world = small_world()
-    world.hosts["10.0.0.1"].is_up = False
-    world.run_until(lambda: moved(world), 5)
+def test_other_sentinels_learn_the_new_primary_from_the_leader(world):
+    replace_primary(world)
     followers = [host for host in world.sentinels() if not host.events_named("+elected-leader")]
     assert all(host.events_named("+config-update-from") for host in followers)
 
 
-def test_without_a_majority_there_is_no_failover():
-    world = small_world()
+def test_without_a_majority_there_is_no_failover(world):
     world.hosts["10.0.1.2"].is_up = world.hosts["10.0.1.3"].is_up = False
     world.hosts["10.0.0.1"].is_up = False
     world.run(30)
@@ -132,8 +132,7 @@ def test_a_failover_is_retried_after_twice_its_timeout():
     assert sum(len(host.events_named("+try-failover")) for host in world.sentinels()) >= 2
 
 
-def test_a_returning_primary_becomes_a_replica_within_two_seconds():
-    world = small_world()
+def test_a_returning_primary_becomes_a_replica_within_two_seconds(world):
     world.isolate("10.0.0.1")
     world.run_until(lambda: moved(world), 5)
     world.run(13)
@@ -143,9 +142,8 @@ def test_a_returning_primary_becomes_a_replica_within_two_seconds():
     assert old.primary == primary_address(world.sentinels()[0])
 
 
-def test_a_minority_of_sentinels_does_not_reconfigure_an_old_primary():
+def test_a_minority_of_sentinels_does_not_reconfigure_an_old_primary(world):
     """A sentinel that reaches too few others cannot know whether its configuration is current."""
-    world = small_world()
     world.isolate("10.0.0.1")
     world.run_until(lambda: moved(world), 5)
     host = world.sentinels()[0]
@@ -157,8 +155,7 @@ def test_a_minority_of_sentinels_does_not_reconfigure_an_old_primary():
     assert not host.events_named("+convert-to-slave")
 
 
-def test_a_replica_promoted_by_hand_is_reconfigured_after_a_delay():
-    world = small_world()
+def test_a_replica_promoted_by_hand_is_reconfigured_after_a_delay(world):
     stray = next(server for server in world.data() if server.address == "10.0.0.2")
     stray.primary = ""
     world.run(7)
@@ -168,8 +165,7 @@ def test_a_replica_promoted_by_hand_is_reconfigured_after_a_delay():
     assert any(host.events_named("+convert-to-slave") for host in world.sentinels())
 
 
-def test_a_replica_of_a_wrong_primary_is_reconfigured_after_the_timeout():
-    world = small_world()
+def test_a_replica_of_a_wrong_primary_is_reconfigured_after_the_timeout(world):
     world.add_data("10.0.0.9")
     stray = next(server for server in world.data() if server.address == "10.0.0.2")
     stray.primary = "10.0.0.9"
@@ -225,8 +221,7 @@ def test_a_replica_that_ignores_its_reconfiguration_is_skipped():
     assert leader.events_named("-slave-reconf-sent-timeout")
 
 
-def test_a_failover_is_aborted_if_the_promotion_is_not_confirmed():
-    world = small_world()
+def test_a_failover_is_aborted_if_the_promotion_is_not_confirmed(world):
     world.hosts["10.0.0.1"].is_up = False
 
     def leader_waits() -> bool:
@@ -240,14 +235,12 @@ def test_a_failover_is_aborted_if_the_promotion_is_not_confirmed():
     world.run_until(lambda: any(host.events_named("-failover-abort-slave-timeout") for host in world.sentinels()), 15)
 
 
-def test_a_failover_is_aborted_if_the_promoted_replica_is_unreachable():
-    world = small_world()
+def test_a_failover_is_aborted_if_the_promoted_replica_is_unreachable(world):
     host = world.sentinels()[0]
     primary = host.sentinel.primaries["m"]
     failover.start_forced(host.sentinel, primary, world.now_ms())
     failover.proceed(host.sentinel, primary, world.now_ms())
     failover.proceed(host.sentinel, primary, world.now_ms())
-    assert primary.promoted is not None
     host.sentinel.disconnect(primary.promoted.link)
     failover.proceed(host.sentinel, primary, world.now_ms())
     assert primary.in_failover
@@ -257,8 +250,7 @@ def test_a_failover_is_aborted_if_the_promoted_replica_is_unreachable():
 
 
 @pytest.mark.parametrize("announced", ["10.0.0.1", "10.0.0.3"])
-def test_a_leader_aborts_its_failover_when_it_hears_of_a_later_one(announced):
-    world = small_world()
+def test_a_leader_aborts_its_failover_when_it_hears_of_a_later_one(world, announced):
     leader, other = world.sentinels()[:2]
     primary = leader.sentinel.primaries["m"]
     failover.start_forced(leader.sentinel, primary, world.now_ms())
@@ -272,8 +264,7 @@ def test_a_leader_aborts_its_failover_when_it_hears_of_a_later_one(announced):
     assert (primary_address(leader), leader.sentinel.primaries["m"].config_epoch) == (announced, later)
 
 
-def test_a_forced_failover_needs_no_other_sentinel():
-    world = small_world()
+def test_a_forced_failover_needs_no_other_sentinel(world):
     for other in world.sentinels()[1:]:
         other.is_up = False
     host = world.sentinels()[0]
@@ -282,14 +273,12 @@ def test_a_forced_failover_needs_no_other_sentinel():
     assert world.data()[0].primary == "" or world.data()[0].primary == primary_address(host)
 
 
-def test_notification_and_reconfiguration_scripts_are_called():
-    world = small_world()
+def test_notification_and_reconfiguration_scripts_are_called(world):
     for host in world.sentinels():
         settings = host.sentinel.primaries["m"].settings
         settings.notification_script = b"/notify"
         settings.reconfiguration_script = b"/reconfigure"
-    world.hosts["10.0.0.1"].is_up = False
-    world.run_until(lambda: moved(world), 5)
+    replace_primary(world)
     leader = next(host for host in world.sentinels() if host.events_named("+elected-leader"))
     calls = [job.argv for job in leader.sentinel.scripts.jobs]
     assert [b"/notify", b"+sdown", b"master m 10.0.0.1 6379"] in calls
@@ -300,8 +289,7 @@ def test_notification_and_reconfiguration_scripts_are_called():
 
 
 @pytest.mark.parametrize(("moment", "event"), [("election", "+elected-leader"), ("promotion", "+promoted-slave")])
-def test_simulate_failure_crashes_the_leader(moment, event):
-    world = small_world()
+def test_simulate_failure_crashes_the_leader(world, moment, event):
     for host in world.sentinels():
         setattr(host.sentinel, f"crash_after_{moment}", True)
     world.hosts["10.0.0.1"].is_up = False
@@ -311,8 +299,7 @@ def test_simulate_failure_crashes_the_leader(moment, event):
     ]
 
 
-def test_a_script_that_keeps_a_primary_busy_is_killed():
-    world = small_world()
+def test_a_script_that_keeps_a_primary_busy_is_killed(world):
     server = world.data()[0]
     server.reply = ReplyError(b"BUSY Redis is busy running a script.")
     killed = []
@@ -331,9 +318,8 @@ def test_a_script_that_keeps_a_primary_busy_is_killed():
     assert not world.sentinels()[0].sentinel.primaries["m"].is_down
 
 
-def test_an_old_primary_that_returns_during_the_failover_becomes_a_replica():
+def test_an_old_primary_that_returns_during_the_failover_becomes_a_replica(world):
     """At the switch no other sentinel has confirmed the new configuration; the sentinel soon sends INFO again."""
-    world = small_world()
     old = next(server for server in world.data() if server.address == "10.0.0.1")
     old.is_up = False
     world.run_until(lambda: any(host.events_named("+promoted-slave") for host in world.sentinels()), 5)
@@ -352,8 +338,7 @@ def coordinate(world: SentinelNetwork) -> SentinelHost:
     return host
 
 
-def test_a_coordinated_failover_uses_the_failover_command_of_the_primary():
-    world = small_world()
+def test_a_coordinated_failover_uses_the_failover_command_of_the_primary(world):
     old = world.hosts["10.0.0.1"]
     host = coordinate(world)
     assert "coordinated_failover" in host.sentinel.primaries["m"].flags()
@@ -369,8 +354,7 @@ def test_a_coordinated_failover_uses_the_failover_command_of_the_primary():
     assert sum(len(each.events_named("+try-failover")) for each in world.sentinels()) == 1
 
 
-def test_a_coordinated_failover_is_aborted_if_the_primary_refuses():
-    world = small_world()
+def test_a_coordinated_failover_is_aborted_if_the_primary_refuses(world):
     old = world.hosts["10.0.0.1"]
     old.failover_reply = ReplyError(b"ERR FAILOVER target replica is not online.")
     host = coordinate(world)
@@ -381,8 +365,7 @@ def test_a_coordinated_failover_is_aborted_if_the_primary_refuses():
     assert host.sentinel.primaries["m"].failover_state == FailoverStep.NONE
 
 
-def test_a_coordinated_failover_is_aborted_after_its_timeout():
-    world = small_world()
+def test_a_coordinated_failover_is_aborted_after_its_timeout(world):
     old = world.hosts["10.0.0.1"]
     old.failover_s = 1e9
     host = coordinate(world)
@@ -391,8 +374,7 @@ def test_a_coordinated_failover_is_aborted_after_its_timeout():
     assert old.pauses == 0 and old.primary == "" and not moved(world)
 
 
-def test_a_primary_that_fails_during_a_coordinated_failover_is_replaced():
-    world = small_world()
+def test_a_primary_that_fails_during_a_coordinated_failover_is_replaced(world):
     world.hosts["10.0.0.1"].failover_s = 1e9
     host = coordinate(world)
     world.run_until(lambda: host.sentinel.primaries["m"].failover_state == FailoverStep.WAIT_PROMOTION, 3)
@@ -400,8 +382,7 @@ def test_a_primary_that_fails_during_a_coordinated_failover_is_replaced():
     assert world.run_until(lambda: moved(world), 6) < 5
 
 
-def test_the_replicas_of_a_primary_that_came_back_as_a_replica_can_be_promoted():
-    world = small_world()
+def test_the_replicas_of_a_primary_that_came_back_as_a_replica_can_be_promoted(world):
     sentinel, now_ms = world.sentinels()[0].sentinel, world.now_ms()
     primary = sentinel.primaries["m"]
     primary.down_since_ms = now_ms
@@ -413,8 +394,7 @@ def test_the_replicas_of_a_primary_that_came_back_as_a_replica_can_be_promoted()
     assert failover.select_replica(sentinel, primary, now_ms) is not None
 
 
-def test_the_majority_prevails_over_a_forced_failover_in_the_same_epoch():
-    world = small_world()
+def test_the_majority_prevails_over_a_forced_failover_in_the_same_epoch(world):
     lonely, *majority = world.sentinels()
     world.isolate(lonely.address, "10.0.0.2")
     world.run(7)

@@ -111,6 +111,11 @@ def refuse_saving(service: SentinelService, problem: Exception) -> None:
     service.engine.process.rewrite_config = refuse
 
 
+@pytest.fixture
+def group():
+    return Group()
+
+
 def test_healthy_sentinels_list_nothing_and_rehearsals_change_nothing():
     group = Group(3, 2, "sentinel auth-user m watcher\nsentinel auth-pass m secret")
     for port in group.servers:
@@ -137,8 +142,7 @@ def test_a_dead_primary_gets_no_advice_that_would_forget_its_replicas():
     assert "RESET" not in group.after(7)["sentinel_link_failing"]
 
 
-def test_no_failover_can_happen_if_all_replicas_have_priority_zero():
-    group = Group()
+def test_no_failover_can_happen_if_all_replicas_have_priority_zero(group):
     group.after(1)
     (replica,) = group.first.sentinel.primaries["m"].replicas.values()
     replica.priority = 0
@@ -154,8 +158,7 @@ def test_no_failover_can_happen_if_a_synchronous_group_misses_too_many_members(n
     assert group.verdict().startswith(verdict)
 
 
-def test_a_replica_that_is_gone_is_listed_with_the_reason_until_it_returns():
-    group = Group()
+def test_a_replica_that_is_gone_is_listed_with_the_reason_until_it_returns(group):
     group.after(1)
     group.stop(REPLICA)
     assert group.after(3) == {}
@@ -179,8 +182,7 @@ def test_a_wrong_password_is_named_but_not_shown(line, code):
 
 
 @pytest.mark.parametrize("right", ["multi", "exec", "slaveof", "config|rewrite", "client|kill", "info"])
-def test_a_right_that_a_failover_needs_is_missed_beforehand(right):
-    group = Group()
+def test_a_right_that_a_failover_needs_is_missed_beforehand(group, right):
     admin = group.servers[REPLICA].connect()
     admin.call(b"ACL", b"SETUSER", b"default", b"-" + right.encode())
     assert f"It refuses {right.upper().replace('|', ' ')}" in group.after(2)["sentinel_command_refused"]
@@ -211,8 +213,7 @@ def test_a_replica_that_accepts_the_promotion_is_preferred():
     assert select_replica(sentinel, primary, world.now_ms()) not in (best, None)
 
 
-def test_a_forbidden_channel_of_hellos_is_listed():
-    group = Group()
+def test_a_forbidden_channel_of_hellos_is_listed(group):
     group.tell(PRIMARY, "ACL SETUSER default resetchannels")
     assert "It refuses SUBSCRIBE: NOPERM" in group.after(1)["sentinel_command_refused"]
 
@@ -220,8 +221,7 @@ def test_a_forbidden_channel_of_hellos_is_listed():
 @pytest.mark.parametrize(
     "problem", [OSError(errno.EROFS, os.strerror(errno.EROFS)), ConfigError("", 0, b"", b"Bad directive")]
 )
-def test_a_sentinel_that_cannot_save_says_so_and_tries_again(problem):
-    group = Group()
+def test_a_sentinel_that_cannot_save_says_so_and_tries_again(group, problem):
     refuse_saving(group.first, problem)
     client = Client(group.first)
     assert client("SENTINEL SET m quorum 1").startswith(b"-ERR Failed to save config file")
@@ -234,8 +234,7 @@ def test_a_sentinel_that_cannot_save_says_so_and_tries_again(problem):
     assert group.verdict().startswith("+OK 1 usable")
 
 
-def test_a_file_that_has_become_unwritable_is_noticed_before_a_vote(tmp_path):
-    group = Group()
+def test_a_file_that_has_become_unwritable_is_noticed_before_a_vote(group, tmp_path):
     refuse_saving(group.first, FileNotFoundError(errno.ENOENT, "No such file"))
     group.first.engine.process.config_file = str(tmp_path / "gone" / "sentinel.conf")
     assert "No such file" in group.verdict()
@@ -264,8 +263,7 @@ def test_a_sentinel_that_only_answers_pings_does_not_count(line, seconds, reason
     assert reason in group.verdict()
 
 
-def test_tilt_is_listed_while_it_lasts():
-    group = Group()
+def test_tilt_is_listed_while_it_lasts(group):
     group.wires.advance(5)
     assert list(group.after(1)) == ["sentinel_tilt"]
     assert "TILT" in group.verdict()
@@ -281,8 +279,7 @@ def test_an_aborted_failover_is_listed_until_the_primary_returns():
     assert group.after(2) == {}
 
 
-def test_a_failing_script_is_listed_until_it_succeeds():
-    group = Group()
+def test_a_failing_script_is_listed_until_it_succeeds(group):
     sentinel = group.first.sentinel
     sentinel.primaries["m"].settings.notification_script = b"/notify"
     for status, expected in ((2, ["sentinel_script_failing"]), (0, [])):

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from random import Random
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from twisted.internet.address import IPv4Address
@@ -433,10 +434,7 @@ def test_epochs_are_loaded_from_the_file():
 
 
 def test_a_file_that_cannot_be_written_is_reported(edge, client):
-    def refuse() -> None:
-        raise OSError(28, "No space left on device")
-
-    edge.engine.process.rewrite_config = refuse
+    edge.engine.process.rewrite_config = Mock(side_effect=OSError(28, "No space left on device"))
     assert client("SENTINEL FLUSHCONFIG").startswith(b"-ERR Failed to save config file")
     assert any("No space left on device" in line for line in edge.logged)
     edge.startService()
@@ -535,11 +533,7 @@ def test_an_invalid_reply_closes_only_its_connection(running):
 
 def test_an_exception_in_a_callback_closes_only_its_connection(running):
     wire = connected(running, 0)
-
-    def defect(reply: object) -> None:
-        raise ZeroDivisionError
-
-    running.sentinel.primaries["m"].link.commands.send([b"PING"], defect)
+    running.sentinel.primaries["m"].link.commands.send([b"PING"], Mock(side_effect=ZeroDivisionError))
     wire.answer(b"+OK\r\n+PONG\r\n$0\r\n\r\n+PONG\r\n")
     assert wire.ended
     assert any("ZeroDivisionError" in line for line in running.logged)

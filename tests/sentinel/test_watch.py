@@ -242,7 +242,6 @@ def hello(run_id: bytes = RUN_ID, host: str = "10.0.1.9", port: int = 26379, epo
 
 def test_a_hello_message_is_parsed():
     read = parse_hello(hello(epoch=4, config_epoch=3))
-    assert read is not None
     assert (read.host, read.port, read.run_id, read.epoch) == ("10.0.1.9", 26379, RUN_ID, 4)
     assert (read.primary, read.primary_host, read.primary_port, read.config_epoch) == ("m", "10.0.0.1", 6379, 3)
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from twisted.internet.epollreactor import EPollReactor
@@ -101,7 +102,6 @@ class Edge:
             each.close()
         self.turn()
         self.listening[0].stopListening()
-        assert self.factory.hub is not None
         self.factory.hub.stop()
         for port in self.ports:
             port.stopListening()
@@ -323,12 +323,9 @@ def test_an_exception_closes_only_the_connection_that_caused_it(
     other = edge.unix()
     edge.turn()
 
-    def fail() -> None:
-        raise ZeroDivisionError
-
     def plan_failure() -> None:
         failing = next(each.connection for each in edge.factory.protocols if not each.connection.is_running)
-        monkeypatch.setattr(failing, "proceed", fail)
+        monkeypatch.setattr(failing, "proceed", Mock(side_effect=ZeroDivisionError))
         failing.wake()
 
     edge.run_script(scripter, plan_failure, edge.poll)

@@ -95,6 +95,10 @@ class Edge:
             found += data
         raise AssertionError(f"only {bytes(found)!r}")
 
+    def ask(self, port: Any, request: bytes, wanted: int) -> bytes:
+        (client := self.connect(port)).send(request)
+        return self.read(client, wanted)
+
     def close(self) -> None:
         for client in self._sockets:
             client.close()
@@ -127,7 +131,6 @@ class Recorder(Protocol):
         self.received += data
 
     def connectionLost(self, reason: Failure | None = None) -> None:
-        assert reason is not None
         self.lost.append(type(reason.value))  # type: ignore[arg-type]  # never a Failure without a value
 
 
@@ -160,6 +163,16 @@ class Made(Factory):
         return protocol
 
 
+@pytest.fixture
+def factory():
+    return Made(Recorder)
+
+
+@pytest.fixture
+def client(edge, factory):
+    return edge.connect(edge.listen(factory))
+
+
 def test_the_endpoint_provides_twisted_interfaces(edge: Edge) -> None:
     endpoint = HubEndpoint(edge.reactor, 0, "127.0.0.1")
     assert verifyObject(IStreamServerEndpoint, endpoint)
@@ -170,16 +183,12 @@ def test_an_endpoint_string_sets_port_and_interface(edge: Edge) -> None:
     endpoint = serverFromString(edge.reactor, "redis:0:interface=127.0.0.1:backlog=16")
     port = edge.listen_on(endpoint, Made(Echo))
     assert isinstance(endpoint, HubEndpoint)
-    client = edge.connect(port)
-    client.send(b"over a string")
-    assert edge.read(client, 13) == b"over a string"
+    assert edge.ask(port, b"over a string", 13) == b"over a string"
 
 
 def test_the_endpoint_listens_on_ipv6(edge: Edge) -> None:
     port = edge.listen(Made(Echo), "::1")
-    client = edge.connect(port)
-    client.send(b"six")
-    assert edge.read(client, 3) == b"six"
+    assert edge.ask(port, b"six", 3) == b"six"
 
 
 def test_an_address_in_use_is_an_error(edge: Edge) -> None:
@@ -214,8 +223,7 @@ def test_a_twisted_web_site_runs_on_the_endpoint(edge: Edge) -> None:
     assert answer.endswith(b"hello hub")
 
 
-def test_the_transport_provides_twisted_interfaces(edge: Edge) -> None:
-    factory = Made(Recorder)
+def test_the_transport_provides_twisted_interfaces(edge, factory):
     port = edge.listen(factory)
     client = edge.connect(port)
     out = factory.made[0].out
@@ -228,9 +236,7 @@ def test_the_transport_provides_twisted_interfaces(edge: Edge) -> None:
     assert out.getTcpNoDelay() and out.getTcpKeepAlive()
 
 
-def test_pause_producing_stops_reading_until_resumed(edge: Edge) -> None:
-    factory = Made(Recorder)
-    client = edge.connect(edge.listen(factory))
+def test_pause_producing_stops_reading_until_resumed(edge, factory, client):
     recorder = factory.made[0]
     recorder.out.pauseProducing()
     client.send(b"later")
@@ -242,9 +248,7 @@ def test_pause_producing_stops_reading_until_resumed(edge: Edge) -> None:
     assert recorder.received == b"later"
 
 
-def test_a_slow_reader_pauses_a_push_producer(edge: Edge) -> None:
-    factory = Made(Recorder)
-    client = edge.connect(edge.listen(factory))
+def test_a_slow_reader_pauses_a_push_producer(edge, factory, client):
     calls: list[str] = []
 
     @implementer(IPushProducer)
@@ -271,9 +275,7 @@ def test_a_slow_reader_pauses_a_push_producer(edge: Edge) -> None:
     assert calls[-1] == "stop"
 
 
-def test_a_pull_producer_is_resumed_until_it_has_finished(edge: Edge) -> None:
-    factory = Made(Recorder)
-    client = edge.connect(edge.listen(factory))
+def test_a_pull_producer_is_resumed_until_it_has_finished(edge, factory, client):
     out = factory.made[0].out
     left = [b"c", b"b", b"a"]
 
@@ -311,18 +313,14 @@ def test_either_half_of_a_connection_can_be_closed(edge: Edge) -> None:
     assert closer.lost == [ConnectionDone]
 
 
-def test_lose_connection_sends_buffered_data_first(edge: Edge) -> None:
-    factory = Made(Recorder)
-    client = edge.connect(edge.listen(factory))
+def test_lose_connection_sends_buffered_data_first(edge, factory, client):
     factory.made[0].out.write(b"x" * 3_000_000)
     factory.made[0].out.loseConnection()
     assert len(edge.read(client, 1 << 30)) == 3_000_000
     assert factory.made[0].lost == [ConnectionDone]
 
 
-def test_a_connection_reset_is_reported_as_connection_lost(edge: Edge) -> None:
-    factory = Made(Recorder)
-    client = edge.connect(edge.listen(factory))
+def test_a_connection_reset_is_reported_as_connection_lost(edge, factory, client):
     factory.made[0].out.pauseProducing()
     client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
     client.close()
@@ -331,9 +329,7 @@ def test_a_connection_reset_is_reported_as_connection_lost(edge: Edge) -> None:
     assert factory.made[0].lost == [ConnectionLost]
 
 
-def test_a_connection_reset_is_noticed_while_reading_is_paused(edge: Edge) -> None:
-    factory = Made(Recorder)
-    client = edge.connect(edge.listen(factory))
+def test_a_connection_reset_is_noticed_while_reading_is_paused(edge, factory, client):
     out = factory.made[0].out
     out.pauseProducing()
     out.write(b"x" * 8_000_000)
@@ -344,9 +340,7 @@ def test_a_connection_reset_is_noticed_while_reading_is_paused(edge: Edge) -> No
     assert factory.made[0].lost == [ConnectionLost]
 
 
-def test_a_hang_up_event_closes_the_connection(edge: Edge) -> None:
-    factory = Made(Recorder)
-    client = edge.connect(edge.listen(factory))
+def test_a_hang_up_event_closes_the_connection(edge, factory, client):
     watched = hub_of(edge.reactor).descriptors._watch(factory.made[0].out)
     watched.hang_up(is_readable=False)
     assert factory.made[0].lost == [ConnectionDone]
@@ -383,8 +377,7 @@ def test_the_reactor_watches_one_epoll_descriptor_until_all_ports_close(edge: Ed
     assert len(edge.reactor.getDelayedCalls()) == 0
 
 
-def test_a_reactor_shutdown_closes_all_connections(edge: Edge) -> None:
-    factory = Made(Recorder)
+def test_a_reactor_shutdown_closes_all_connections(edge, factory):
     edge.connect(edge.listen(factory))
     edge.ports.clear()
     for descriptor in edge.reactor.removeAll():
@@ -406,9 +399,7 @@ def test_without_epoll_twisted_listens_itself(monkeypatch: pytest.MonkeyPatch) -
     edge = Edge(SelectReactor())
     port = edge.listen(Made(Echo))
     assert port in edge.reactor.getReaders()
-    client = edge.connect(port)
-    client.send(b"plain")
-    assert edge.read(client, 5) == b"plain"
+    assert edge.ask(port, b"plain", 5) == b"plain"
     edge.close()
 
 
@@ -485,9 +476,7 @@ def test_each_client_passes_the_unchanged_methods_of_twisted(edge: Edge, server:
     port, calls, earlier = edge.listen(server.factory), [], sys.getprofile()
     sys.setprofile(lambda frame, event, _: event == "call" and calls.append(frame.f_code))
     try:
-        client = edge.connect(port)
-        client.send(b"PING\r\n")
-        assert edge.read(client, 7) == b"+PONG\r\n"
+        assert edge.ask(port, b"PING\r\n", 7) == b"+PONG\r\n"
     finally:
         sys.setprofile(earlier)
     methods = SessionFactory.buildProtocol, SessionProtocol.makeConnection, SessionProtocol.connectionMade
@@ -543,7 +532,6 @@ def test_a_refused_connection_receives_the_reason(edge: Edge, server: Server, mo
 
 def test_accepting_pauses_when_no_descriptor_is_free(edge: Edge, server: Server, monkeypatch) -> None:
     port: SessionPort = edge.listen(server.factory)
-    assert server.factory.hub is not None
     readers = server.factory.hub.descriptors
 
     def refuse(problem: int, listening: socket.socket) -> None:
@@ -558,9 +546,7 @@ def test_accepting_pauses_when_no_descriptor_is_free(edge: Edge, server: Server,
     call.reset(0)
     edge.turn()
     assert readers.getReaders() == [port]
-    client = edge.connect(port)
-    client.send(b"PING\r\n")
-    assert edge.read(client, 7) == b"+PONG\r\n"
+    assert edge.ask(port, b"PING\r\n", 7) == b"+PONG\r\n"
 
 
 def test_a_client_that_disconnects_before_accept_gets_no_session(edge: Edge, server: Server) -> None:

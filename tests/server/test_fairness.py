@@ -35,7 +35,6 @@ class Crowd(Wire):
 
     def connect(self, name: bytes = b"") -> tuple[socket.socket, SessionConnection]:
         theirs, connection = super().connect()
-        assert connection.session is not None
         connection.session.name = name
         return theirs, connection
 
@@ -58,7 +57,6 @@ def test_other_clients_are_answered_in_every_turn_of_an_endless_pipeline(crowd: 
             pass
         for pinger in pingers:
             pinger.send(b"PING\r\n")
-        assert connection.session is not None
         before = connection.session.commands_run
         crowd.hub.run_turn()
         assert [pinger.recv(100) for pinger in pingers] == [b"+PONG\r\n"] * 50
@@ -91,7 +89,6 @@ def test_a_new_request_waits_for_at_most_one_batch_of_a_long_pipeline(crowd: Cro
     crowd.hub.run_turn()
     assert late.recv(100) == b"+PONG\r\n"
     assert run_before == [COMMANDS_AT_ONCE]
-    assert connection.session is not None
     assert connection.session.commands_run == 4 * COMMANDS_AT_ONCE
 
 

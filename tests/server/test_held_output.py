@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
-import pytest
 from twisted.internet.testing import StringTransport
 
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
@@ -12,7 +9,8 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_SYNC
 from miniredis.server.protocol import SessionFactory
 from miniredis.testing.memory import MemoryServer
-from server.test_hub_loop import SlowLog, Wire
+from server.hub_clients import Wire
+from server.test_hub_loop import SlowLog
 
 
 class Replicas:
@@ -31,13 +29,6 @@ class Replicas:
 
     def confirm(self) -> None:
         self.barrier.commit(self.rounds)
-
-
-@pytest.fixture
-def wire() -> Iterator[Wire]:
-    wire = Wire()
-    yield wire
-    wire.close()
 
 
 def test_the_hub_asks_once_for_all_clients_of_a_turn(wire: Wire) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import gc
 import socket
 import weakref
-from collections.abc import Iterator
+from unittest.mock import Mock
 
 import pytest
 
@@ -16,79 +16,12 @@ from miniredis.server.hub_loop import BATCHES_A_TURN, BROKEN, COMMANDS_AT_ONCE, 
 from miniredis.server.session_loop import SessionConnection
 from miniredis.server.socket_calls import KIND_BITS
 from miniredis.testing.memory import MemoryServer
-from server.hub_clients import connect_socket
+from server.hub_clients import Wire
 
 from commands.witness import attach_log
 
 
-class Wire:
-    """A hub, and clients at the other ends of socket pairs."""
-
-    def __init__(self) -> None:
-        self.memory = MemoryServer()
-        self.engine = self.memory.engine
-        self.scheduled = 0
-        self.hub = Hub(self.engine, self._schedule)
-        self._sockets: list[socket.socket] = []
-
-    def _schedule(self) -> None:
-        self.scheduled += 1
-
-    def connect(self) -> tuple[socket.socket, SessionConnection]:
-        ours, theirs = socket.socketpair()
-        for each in (ours, theirs):
-            each.setblocking(False)
-        self._sockets.append(theirs)
-        return theirs, connect_socket(self.hub, ours)
-
-    def turns(self, count: int = 3) -> None:
-        for _ in range(count):
-            self.hub.run_turn()
-
-    def read(self, client: socket.socket) -> bytes:
-        """Run turns and return all data received."""
-        found = bytearray()
-        quiet = 0
-        while quiet < 3:
-            self.hub.run_turn()
-            try:
-                data = client.recv(1 << 20)
-            except BlockingIOError:
-                quiet += 1
-                continue
-            if not data:
-                return bytes(found)
-            quiet = 0
-            found += data
-        return bytes(found)
-
-    def is_closed(self, client: socket.socket) -> bool:
-        """Whether the server has closed the connection, ignoring data that it sent before."""
-        while True:
-            try:
-                data = client.recv(1 << 20)
-            except BlockingIOError:
-                return False
-            except ConnectionResetError:
-                return True
-            if not data:
-                return True
-
-    def close(self) -> None:
-        self.hub.close()
-        for each in self._sockets:
-            each.close()
-
-
-@pytest.fixture
-def wire() -> Iterator[Wire]:
-    wire = Wire()
-    yield wire
-    wire.close()
-
-
-def test_a_request_is_answered_in_the_turn_that_received_it(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_a_request_is_answered_in_the_turn_that_received_it(wire, client):
     client.send(b"PING\r\n*2\r\n$4\r\nECHO\r\n$2\r\nhi\r\n")
     wire.turns(1)
     assert client.recv(100) == b"+PONG\r\n$2\r\nhi\r\n"
@@ -101,8 +34,7 @@ def test_a_turn_without_anything_to_read_does_nothing(wire: Wire) -> None:
     assert not connection.is_lost
 
 
-def test_a_long_pipeline_is_run_over_several_turns(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_a_long_pipeline_is_run_over_several_turns(wire, client, connection):
     client.send(b"PING\r\n" * 1300)
     wire.hub.run_turn()
     assert connection.has_more
@@ -111,8 +43,7 @@ def test_a_long_pipeline_is_run_over_several_turns(wire: Wire) -> None:
     assert not connection.has_more
 
 
-def test_a_client_that_reads_late_gets_all_replies_in_order(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_a_client_that_reads_late_gets_all_replies_in_order(wire, client, connection):
     value = bytes(range(256)) * 4096
     request = encode_command([b"SET", b"k", value])
     sent = 0
@@ -129,8 +60,7 @@ def test_a_client_that_reads_late_gets_all_replies_in_order(wire: Wire) -> None:
 
 
 @pytest.mark.medium
-def test_messages_for_a_slow_subscriber_are_queued_in_order(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_messages_for_a_slow_subscriber_are_queued_in_order(wire, client, connection):
     client.send(b"SUBSCRIBE c\r\n")
     wire.turns(1)
     head = client.recv(100)
@@ -146,8 +76,7 @@ def test_messages_for_a_slow_subscriber_are_queued_in_order(wire: Wire) -> None:
     )
 
 
-def test_a_subscriber_over_its_hard_limit_is_disconnected_and_logged(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_a_subscriber_over_its_hard_limit_is_disconnected_and_logged(wire, client, connection):
     speaker = wire.memory.connect()
     speaker.call(b"CONFIG", b"SET", b"client-output-buffer-limit", b"pubsub 1mb 0 0")
     client.send(b"SUBSCRIBE c\r\n")
@@ -162,9 +91,8 @@ def test_a_subscriber_over_its_hard_limit_is_disconnected_and_logged(wire: Wire)
 
 @pytest.mark.parametrize(("size", "is_lost"), [(20_000, False), (60_000, True)])
 def test_a_reply_above_the_hard_limit_is_not_sent_even_if_the_kernel_would_take_it(
-    wire: Wire, size: int, is_lost: bool
-) -> None:
-    client, connection = wire.connect()
+    wire, client, connection, size, is_lost
+):
     speaker = wire.memory.connect()
     speaker.call(b"CONFIG", b"SET", b"client-output-buffer-limit", b"normal 25000 0 0")
     speaker.call(b"SET", b"k", bytes(size))
@@ -173,8 +101,7 @@ def test_a_reply_above_the_hard_limit_is_not_sent_even_if_the_kernel_would_take_
     assert connection.is_lost == is_lost == (client.recv(1) == b"")
 
 
-def test_unsent_output_counts_as_memory_until_it_is_sent(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_unsent_output_counts_as_memory_until_it_is_sent(wire, client):
     wire.memory.connect().call(b"SET", b"k", bytes(2_000_000))
     before = wire.engine.clients.memory.total
     client.send(b"GET k\r\n")
@@ -203,8 +130,7 @@ def test_disconnecting_a_slow_subscriber_does_not_affect_others(wire: Wire) -> N
     assert wire.engine.pubsub.clients() == 1
 
 
-def test_a_client_over_its_soft_limit_is_disconnected_after_the_configured_time(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_a_client_over_its_soft_limit_is_disconnected_after_the_configured_time(wire, client, connection):
     wire.engine.client_limits.output[0] = (0, 1000, 2)
     wire.engine.keyspace.databases[0].put(b"k", b"x" * 3_000_000)
     client.send(b"GET k\r\n")
@@ -218,8 +144,7 @@ def test_a_client_over_its_soft_limit_is_disconnected_after_the_configured_time(
     assert connection.is_lost
 
 
-def test_an_incomplete_request_over_the_query_limit_closes_the_connection(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_an_incomplete_request_over_the_query_limit_closes_the_connection(wire, client, connection):
     wire.engine.client_limits.query_bytes = 1_000_000
     client.send(b"*2\r\n$4\r\nECHO\r\n$5000000\r\n")
     while not connection.is_lost:
@@ -242,8 +167,7 @@ def test_timeout_disconnects_idle_clients_but_not_subscribers(wire: Wire) -> Non
     assert wire.is_closed(silent)
 
 
-def test_quit_closes_after_its_reply(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_quit_closes_after_its_reply(wire, client, connection):
     client.send(b"QUIT\r\nPING\r\n")
     wire.turns()
     assert client.recv(100) == b"+OK\r\n"
@@ -251,8 +175,7 @@ def test_quit_closes_after_its_reply(wire: Wire) -> None:
     assert connection.is_lost
 
 
-def test_quit_closes_only_after_pending_replies_are_read(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_quit_closes_only_after_pending_replies_are_read(wire, client, connection):
     wire.engine.keyspace.databases[0].put(b"k", b"x" * 3_000_000)
     client.send(b"GET k\r\nQUIT\r\n")
     wire.turns()
@@ -261,8 +184,7 @@ def test_quit_closes_only_after_pending_replies_are_read(wire: Wire) -> None:
     assert connection.is_lost
 
 
-def test_a_client_that_disconnects_is_removed(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_a_client_that_disconnects_is_removed(wire, client, connection):
     client.close()
     wire.turns()
     assert connection.is_lost
@@ -270,8 +192,7 @@ def test_a_client_that_disconnects_is_removed(wire: Wire) -> None:
     assert not wire.engine.clients.sessions
 
 
-def test_a_client_that_disconnects_with_unsent_output_is_removed(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_a_client_that_disconnects_with_unsent_output_is_removed(wire, client, connection):
     wire.engine.keyspace.databases[0].put(b"k", b"x" * 3_000_000)
     client.send(b"GET k\r\n")
     wire.turns()
@@ -280,8 +201,7 @@ def test_a_client_that_disconnects_with_unsent_output_is_removed(wire: Wire) -> 
     assert connection.is_lost
 
 
-def test_an_http_request_closes_the_connection_and_is_logged(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_an_http_request_closes_the_connection_and_is_logged(wire, client, connection):
     client.send(b"POST / HTTP/1.1\r\nHost: localhost\r\n")
     wire.turns()
     assert connection.is_lost
@@ -318,11 +238,7 @@ def test_an_exception_closes_only_the_connection_that_caused_it(
 ) -> None:
     broken, connection = wire.connect()
     whole, _ = wire.connect()
-
-    def fail(*_: object) -> None:
-        raise ZeroDivisionError
-
-    monkeypatch.setattr(connection, step, fail)
+    monkeypatch.setattr(connection, step, Mock(side_effect=ZeroDivisionError))
     if step == "receive":
         broken.send(b"PING\r\n")
     else:
@@ -335,8 +251,7 @@ def test_an_exception_closes_only_the_connection_that_caused_it(
     assert any("ended a connection" in text for _, text in wire.memory.logged)
 
 
-def test_linger_serves_a_client_that_sends_its_next_request_at_once(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_linger_serves_a_client_that_sends_its_next_request_at_once(wire, client):
     client.send(b"PING\r\n")
     wire.hub.run_turn()
     client.send(b"ECHO hi\r\n")
@@ -349,8 +264,7 @@ def test_linger_serves_a_client_that_sends_its_next_request_at_once(wire: Wire) 
         client.recv(100)
 
 
-def test_linger_waits_only_while_requests_come_close_together(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_linger_waits_only_while_requests_come_close_together(wire, client):
 
     def lingers(pause_s: float, is_followed: bool) -> bool:
         wire.memory.clock.advance(pause_s)
@@ -371,8 +285,7 @@ def test_linger_waits_only_while_requests_come_close_together(wire: Wire) -> Non
     assert lingers(0.01, is_followed=True)
 
 
-def test_linger_does_not_wait_while_a_value_comes_from_the_disk(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_linger_does_not_wait_while_a_value_comes_from_the_disk(wire, client):
     client.send(b"PING\r\n")
     wire.hub.run_turn()
     wire.engine.storage.fetching = 1
@@ -381,8 +294,7 @@ def test_linger_does_not_wait_while_a_value_comes_from_the_disk(wire: Wire) -> N
     assert client.recv(100) == b"+PONG\r\n"
 
 
-def test_linger_returns_to_the_reactor_after_a_short_time(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_linger_returns_to_the_reactor_after_a_short_time(wire, client):
     command = wire.engine.commands.by_name[b"TIME"]
 
     def ask_again(ctx: object, argv: list[bytes]) -> bytes:
@@ -397,8 +309,7 @@ def test_linger_returns_to_the_reactor_after_a_short_time(wire: Wire) -> None:
     assert 2 <= command.calls <= 5
 
 
-def test_linger_does_not_wait_while_the_reactor_has_work(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_linger_does_not_wait_while_the_reactor_has_work(wire, client, connection):
     client.send(b"PING\r\n" * COMMANDS_AT_ONCE * (BATCHES_A_TURN + 2))
     wire.hub.run_turn()
     assert connection.has_more
@@ -488,7 +399,10 @@ def test_a_new_client_with_a_reused_descriptor_ignores_old_events(wire: Wire) ->
     assert heir.is_lost
 
 
-def test_received_requests_are_answered_before_shutdown(wire: Wire) -> None:
+@pytest.mark.parametrize("are_held_for_the_log", [False, True])
+def test_received_requests_are_answered_before_shutdown(wire, are_held_for_the_log):
+    if are_held_for_the_log:
+        add_log(wire.memory)
     count = COMMANDS_AT_ONCE * BATCHES_A_TURN * 2
     client, _ = wire.connect()
     client.send(b"INCR n\r\n" * count)
@@ -497,18 +411,7 @@ def test_received_requests_are_answered_before_shutdown(wire: Wire) -> None:
     assert client.recv(1 << 20).endswith(b":%d\r\n" % count)
 
 
-def test_replies_held_for_the_log_are_sent_before_shutdown(wire: Wire) -> None:
-    add_log(wire.memory)
-    count = COMMANDS_AT_ONCE * BATCHES_A_TURN * 2
-    client, _ = wire.connect()
-    client.send(b"INCR n\r\n" * count)
-    wire.hub.answer_rest()
-    wire.hub.close()
-    assert client.recv(1 << 20).endswith(b":%d\r\n" % count)
-
-
-def test_new_requests_do_not_delay_shutdown(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_new_requests_do_not_delay_shutdown(wire, client):
     command = wire.engine.commands.by_name[b"TIME"]
 
     def ask_again(ctx: object, argv: list[bytes]) -> bytes:
@@ -522,16 +425,14 @@ def test_new_requests_do_not_delay_shutdown(wire: Wire) -> None:
     assert 5 <= command.calls <= 20
 
 
-def test_closing_the_hub_closes_every_connection(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_closing_the_hub_closes_every_connection(wire, client, connection):
     wire.hub.close()
     assert wire.is_closed(client)
     assert connection.is_lost
     wire.hub = Hub(wire.engine, wire._schedule)
 
 
-def test_a_huge_reply_is_generated_as_fast_as_the_client_reads(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_a_huge_reply_is_generated_as_fast_as_the_client_reads(wire, client, connection):
     other, _ = wire.connect()
     client.send(b"SADD s a b c\r\nSRANDMEMBER s -9223372036854775807\r\n")
     wire.turns(50)
@@ -549,8 +450,7 @@ def test_a_huge_reply_is_generated_as_fast_as_the_client_reads(wire: Wire) -> No
     assert connection.is_lost
 
 
-def test_later_replies_and_messages_wait_for_a_long_reply(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_later_replies_and_messages_wait_for_a_long_reply(wire, client):
     other, _ = wire.connect()
     client.send(b"HELLO 3\r\nSUBSCRIBE news\r\nZADD z 1 a\r\n")
     wire.read(client)
@@ -563,8 +463,7 @@ def test_later_replies_and_messages_wait_for_a_long_reply(wire: Wire) -> None:
     assert received.endswith(b",1\r\n>3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$5\r\nhello\r\n+PONG\r\n")
 
 
-def test_large_values_are_sent_complete_and_in_order(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_large_values_are_sent_complete_and_in_order(wire, client):
     value = bytes(range(256)) * 4096
     wire.engine.keyspace.databases[0].set_key(b"k", value)
     client.send(encode_command([b"MGET", b"k", b"k", b"none", b"k"]) + b"PING\r\n")
@@ -573,8 +472,7 @@ def test_large_values_are_sent_complete_and_in_order(wire: Wire) -> None:
     )
 
 
-def test_unsent_values_are_kept_until_the_client_reads(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_unsent_values_are_kept_until_the_client_reads(wire, client, connection):
     value = b"v" * 300_000
     wire.engine.keyspace.databases[0].set_key(b"k", value)
     client.send(encode_command([b"MGET", *[b"k"] * 100]))
@@ -585,8 +483,7 @@ def test_unsent_values_are_kept_until_the_client_reads(wire: Wire) -> None:
 
 
 @pytest.mark.medium
-def test_a_long_reply_is_sent_completely(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_a_long_reply_is_sent_completely(wire, client):
     for start in range(0, 50_000, 1000):
         client.send(encode_command([b"RPUSH", b"l", *[b"%d" % number for number in range(start, start + 1000)]]))
         wire.read(client)
@@ -618,8 +515,7 @@ def test_a_closed_connection_is_freed_without_the_garbage_collector(wire: Wire, 
 
 
 @pytest.mark.interpreted
-def test_a_blocked_command_that_timed_out_is_freed_without_the_garbage_collector(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_a_blocked_command_that_timed_out_is_freed_without_the_garbage_collector(wire, client):
     client.send(b"BLPOP jobs 1\r\n")
     wire.turns()
     [reference] = map(weakref.ref, wire.engine.clients.waiting.waiters.values())

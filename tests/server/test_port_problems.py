@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import errno
 import os
-import socket
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from twisted.internet.error import CannotListenError
@@ -107,11 +107,7 @@ def test_the_reasons_that_a_tls_client_cannot_be_told_are_listed(start, monkeypa
     edge.refusal = encode_error(PROTECTED)
     edge.connect()
     edge.turn(4)
-
-    def exhausted(listening: socket.socket) -> None:
-        raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
-
-    monkeypatch.setattr(listener, "accept", exhausted)
+    monkeypatch.setattr(listener, "accept", Mock(side_effect=OSError(errno.EMFILE, os.strerror(errno.EMFILE))))
     edge.connect()
     edge.turn(4)
     assert set(listed(edge)) == {"maxclients_reached", "tls_clients_refused", "connections_not_accepted"}

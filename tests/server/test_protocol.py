@@ -136,7 +136,6 @@ def test_quit_closes_after_its_reply(wire: Wire) -> None:
 def test_client_kill_closes_the_connection(wire: Wire) -> None:
     victim, transport = wire.connect()
     killer, _ = wire.connect()
-    assert victim.session is not None
     killer.dataReceived(encode_command([b"CLIENT", b"KILL", b"ID", b"%d" % victim.session.id]))
     wire.turn()
     assert transport.aborting or transport.disconnecting

@@ -58,6 +58,12 @@ def hello(edge: Edge, files: Path, name: str = "client") -> Client:
     return Client(edge, trusting(files, name)).shake_hands()
 
 
+@pytest.fixture
+def hub(start):
+    """A server with the TLS of the hub."""
+    return start()
+
+
 # -- requests and replies
 
 
@@ -99,16 +105,15 @@ def test_values_of_many_records_are_transferred_complete(edge: Edge, files: Path
     assert client.ask(b"GET k\r\n", len(expected)) == expected
 
 
-def test_a_client_that_reads_late_gets_all_replies_in_order(start: Start, files: Path) -> None:
-    edge = start()
-    client = hello(edge, files)
+def test_a_client_that_reads_late_gets_all_replies_in_order(hub, files):
+    client = hello(hub, files)
     for number in range(8):
-        edge.engine.keyspace.databases[0].put(b"k%d" % number, b"%d" % number * 1_000_003)
+        hub.engine.keyspace.databases[0].put(b"k%d" % number, b"%d" % number * 1_000_003)
     client.tls.write(b"".join(b"GET k%d\r\n" % number for number in range(8)))
     while client.outgoing.pending:
         client.sock.send(client.outgoing.read())
-    edge.turn(10)
-    session = next(iter(edge.engine.clients.sessions.values()))
+    hub.turn(10)
+    session = next(iter(hub.engine.clients.sessions.values()))
     assert session.connection.unsent_bytes() > 0
     expected = b"".join(b"$1000003\r\n%s\r\n" % (b"%d" % number * 1_000_003) for number in range(8))
     assert client.await_bytes(len(expected)) == expected
@@ -134,9 +139,8 @@ def test_a_half_closed_tls_connection_is_closed(edge: Edge, files: Path) -> None
     assert not edge.engine.clients.sessions
 
 
-def test_a_request_in_a_full_record_before_close_notify_is_run(start: Start, files: Path) -> None:
-    edge = start()
-    client = hello(edge, files)
+def test_a_request_in_a_full_record_before_close_notify_is_run(hub, files):
+    client = hello(hub, files)
     value = b"v" * 16354  # with the rest of the request, this fills a record exactly
     request = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$16354\r\n%s\r\n" % value
     assert len(request) == 16384
@@ -144,9 +148,9 @@ def test_a_request_in_a_full_record_before_close_notify_is_run(start: Start, fil
     with pytest.raises(ssl.SSLWantReadError):
         client.tls.unwrap()
     client.await_bytes(5)
-    edge.turn(4)
-    assert edge.engine.keyspace.databases[0].lookup(b"k") == value
-    assert not edge.engine.clients.sessions
+    hub.turn(4)
+    assert hub.engine.keyspace.databases[0].lookup(b"k") == value
+    assert not hub.engine.clients.sessions
 
 
 def test_quit_sends_close_notify(edge: Edge, files: Path) -> None:
@@ -156,23 +160,21 @@ def test_quit_sends_close_notify(edge: Edge, files: Path) -> None:
     assert client.readable() == b""
 
 
-def test_a_broken_record_closes_only_its_connection(start: Start, files: Path) -> None:
-    edge = start()
-    client, other = hello(edge, files), hello(edge, files)
+def test_a_broken_record_closes_only_its_connection(hub, files):
+    client, other = hello(hub, files), hello(hub, files)
     client.sock.send(b"\x17\x03\x03\x00\x20" + bytes(32))
-    edge.turn(4)
-    assert len(edge.engine.clients.sessions) == 1
+    hub.turn(4)
+    assert len(hub.engine.clients.sessions) == 1
     assert other.ask(PING) == PONG
-    assert edge.engine.stats.counters.unexpected_errors == 0
+    assert hub.engine.stats.counters.unexpected_errors == 0
 
 
-def test_renegotiation_is_refused(start: Start, files: Path) -> None:
-    edge = start()
+def test_renegotiation_is_refused(hub, files):
     context: Any = SSL.Context(SSL.TLSv1_2_METHOD)
     context.load_verify_locations(str(files / "ca.crt"))
     context.use_certificate_file(str(files / "client.crt"))
     context.use_privatekey_file(str(files / "client.key"))
-    client: Any = SSL.Connection(context, edge.connect())
+    client: Any = SSL.Connection(context, hub.connect())
     client.set_connect_state()
 
     def until(call: Callable[[], object]) -> object:
@@ -180,14 +182,14 @@ def test_renegotiation_is_refused(start: Start, files: Path) -> None:
             try:
                 return call()
             except SSL.WantReadError:
-                edge.turn()
+                hub.turn()
         raise AssertionError("nothing came")
 
     until(client.do_handshake)
     assert client.renegotiate()
     with pytest.raises(SSL.Error, match="no renegotiation"):
         until(client.do_handshake)
-    assert hello(edge, files).ask(PING) == PONG
+    assert hello(hub, files).ask(PING) == PONG
 
 
 def test_new_connections_have_the_present_keepalive_time(start: Start, files: Path) -> None:
@@ -227,22 +229,21 @@ def test_a_client_without_tls_is_disconnected(edge: Edge) -> None:
     assert not edge.engine.clients.sessions
 
 
-def test_an_unfinished_handshake_times_out(start: Start, files: Path) -> None:
-    edge = start()
-    silent, slow = edge.connect(), Client(edge, trusting(files))
+def test_an_unfinished_handshake_times_out(hub, files):
+    silent, slow = hub.connect(), Client(hub, trusting(files))
     with pytest.raises(ssl.SSLWantReadError):
         slow.tls.do_handshake()
     slow.sock.send(slow.outgoing.read()[:20])
-    edge.turn(4)
-    edge.memory.advance(HANDSHAKE_SECONDS - 1)
-    edge.tls.tick()
-    assert len(edge.tls.handshakes) == 2
-    edge.memory.advance(2)
-    edge.tls.tick()
-    assert len(edge.tls.handshakes) == 0
+    hub.turn(4)
+    hub.memory.advance(HANDSHAKE_SECONDS - 1)
+    hub.tls.tick()
+    assert len(hub.tls.handshakes) == 2
+    hub.memory.advance(2)
+    hub.tls.tick()
+    assert len(hub.tls.handshakes) == 0
     assert silent.recv(1) == b"" and slow.sock.recv(1) == b""
     assert ("verbose", "the handshake timed out") in [
-        (level, text.partition("connection: ")[2].partition(" (")[0]) for level, text in edge.memory.logged
+        (level, text.partition("connection: ")[2].partition(" (")[0]) for level, text in hub.memory.logged
     ]
 
 
@@ -270,36 +271,34 @@ def test_delays_of_the_server_do_not_end_a_handshake(start: Start, files: Path, 
     assert client.shake_hands().ask(PING) == PONG
 
 
-def test_single_bytes_do_not_prolong_a_handshake(start: Start, files: Path) -> None:
-    edge = start()
-    slow = Client(edge, trusting(files))
-    edge.turn(4)
+def test_single_bytes_do_not_prolong_a_handshake(hub, files):
+    slow = Client(hub, trusting(files))
+    hub.turn(4)
     with pytest.raises(ssl.SSLWantReadError):
         slow.tls.do_handshake()
     for _ in range(HANDSHAKE_SECONDS):
-        assert len(edge.tls.handshakes) == 1
+        assert len(hub.tls.handshakes) == 1
         slow.sock.send(slow.outgoing.read(1))
-        edge.memory.advance(1.01)
-        edge.tls.tick()
-        edge.turn(4)
-    assert len(edge.tls.handshakes) == 0
+        hub.memory.advance(1.01)
+        hub.tls.tick()
+        hub.turn(4)
+    assert len(hub.tls.handshakes) == 0
 
 
-def test_a_thousand_idle_handshakes_use_little_memory_and_delay_no_client(start: Start, files: Path) -> None:
-    edge = start()
-    client = hello(edge, files)
+def test_a_thousand_idle_handshakes_use_little_memory_and_delay_no_client(hub, files):
+    client = hello(hub, files)
     idle = []
     for _ in range(10):
-        idle += [edge.connect() for _ in range(100)]
-        edge.turn(2)
-    assert len(edge.tls.handshakes) == 1000
-    assert all(handshake.connection is None for handshake in edge.tls.handshakes._deadlines)
+        idle += [hub.connect() for _ in range(100)]
+        hub.turn(2)
+    assert len(hub.tls.handshakes) == 1000
+    assert all(handshake.connection is None for handshake in hub.tls.handshakes._deadlines)
     assert client.ask(PING) == PONG
-    assert hello(edge, files).ask(PING) == PONG
-    assert len(edge.engine.clients.sessions) == 2
-    edge.memory.advance(HANDSHAKE_SECONDS + 1)
-    edge.tls.tick()
-    assert len(edge.tls.handshakes) == 0
+    assert hello(hub, files).ask(PING) == PONG
+    assert len(hub.engine.clients.sessions) == 2
+    hub.memory.advance(HANDSHAKE_SECONDS + 1)
+    hub.tls.tick()
+    assert len(hub.tls.handshakes) == 0
 
 
 def test_handshakes_count_towards_maxclients(start: Start, files: Path) -> None:
@@ -315,49 +314,45 @@ def test_handshakes_count_towards_maxclients(start: Start, files: Path) -> None:
     assert hello(edge, files).ask(PING) == PONG
 
 
-def test_a_refused_tls_client_receives_no_plain_text(start: Start) -> None:
-    edge = start()
-    edge.refusal = b"-ERR no\r\n"
-    client = edge.connect()
-    edge.turn(2)
+def test_a_refused_tls_client_receives_no_plain_text(hub):
+    hub.refusal = b"-ERR no\r\n"
+    client = hub.connect()
+    hub.turn(2)
     assert client.recv(100) == b""
 
 
-def test_stopping_the_server_closes_handshakes(start: Start) -> None:
-    edge = start()
-    client = edge.connect()
-    edge.turn(2)
-    edge.tls.stop()
+def test_stopping_the_server_closes_handshakes(hub):
+    client = hub.connect()
+    hub.turn(2)
+    hub.tls.stop()
     assert client.recv(1) == b""
 
 
-def test_an_exception_in_a_handshake_closes_the_connection(start: Start, files: Path) -> None:
-    edge = start()
-    edge.tls.handshakes.context = None
-    client = Client(edge, trusting(files))
+def test_an_exception_in_a_handshake_closes_the_connection(hub, files):
+    hub.tls.handshakes.context = None
+    client = Client(hub, trusting(files))
     with pytest.raises(AssertionError, match="refused"):
         client.shake_hands()
-    assert edge.engine.stats.counters.unexpected_errors == 1
+    assert hub.engine.stats.counters.unexpected_errors == 1
 
 
-def test_tls_clients_connect_and_are_answered_while_a_script_runs(start: Start, files: Path) -> None:
-    edge = start()
-    there = hello(edge, files)
-    late = Client(edge, trusting(files))
+def test_tls_clients_connect_and_are_answered_while_a_script_runs(hub, files):
+    there = hello(hub, files)
+    late = Client(hub, trusting(files))
     seen: list[bytes] = []
 
     def script(ctx: object, argv: list[bytes]) -> object:
-        there.serve = late.serve = edge.busy.run
+        there.serve = late.serve = hub.busy.run
         seen.append(there.ask(PING))
         seen.append(late.shake_hands().ask(PING))
-        there.serve = late.serve = edge.turn
+        there.serve = late.serve = hub.turn
         return b"done"
 
-    edge.engine.commands.by_name[b"TIME"].run = script
+    hub.engine.commands.by_name[b"TIME"].run = script
     with pytest.raises(ssl.SSLWantReadError):
         late.tls.do_handshake()
     late.move()  # the handshake can be delayed now
-    assert hello(edge, files).ask(b"TIME\r\n") == b"$4\r\ndone\r\n"
+    assert hello(hub, files).ask(b"TIME\r\n") == b"$4\r\ndone\r\n"
     assert seen == [PONG, PONG]
 
 
@@ -394,9 +389,8 @@ def test_a_client_certificate_of_another_authority_is_refused(
     assert not edge.engine.clients.sessions
 
 
-def test_a_server_certificate_is_refused_from_a_client(start: Start, files: Path) -> None:
-    edge = start()
-    client = Client(edge, trusting(files, "server"))
+def test_a_server_certificate_is_refused_from_a_client(hub, files):
+    client = Client(hub, trusting(files, "server"))
     with suppress(ssl.SSLError, AssertionError):
         client.shake_hands()
     assert client.is_ended or client.await_bytes(100) == b""
@@ -489,17 +483,14 @@ def test_config_set_changes_certificates_and_keeps_connections(edge: Edge, files
     ],
 )
 @pytest.mark.medium
-def test_config_set_refuses_unusable_tls_values_and_keeps_the_old(
-    start: Start, files: Path, others: Path, name: str, value: str, reason: str
-) -> None:
-    edge = start()
-    before, serial = edge.config.render(name), shown(edge, files)
+def test_config_set_refuses_unusable_tls_values_and_keeps_the_old(hub, files, others, name, value, reason):
+    before, serial = hub.config.render(name), shown(hub, files)
     with pytest.raises(SetFailed, match=reason) as refused:
-        edge.set((name, value.format(others=others)))
+        hub.set((name, value.format(others=others)))
     assert b"Unable to update TLS configuration" in refused.value.message
-    assert edge.config.render(name) == before
-    assert shown(edge, files) == serial
-    assert hello(edge, files).ask(PING) == PONG
+    assert hub.config.render(name) == before
+    assert shown(hub, files) == serial
+    assert hello(hub, files).ask(PING) == PONG
 
 
 def test_an_encrypted_key_is_read_with_its_password(start: Start, tmp_path: Path) -> None:
@@ -522,23 +513,17 @@ def test_certificate_files_with_crlf_and_other_encodings_are_read(
     start: Start, files: Path, tmp_path: Path, encoding: str
 ) -> None:
     saved = tmp_path / "saved"
-    copied(files, saved)
+    shutil.copytree(files, saved)
     for path in saved.iterdir():
         path.write_text(path.read_text(), encoding=encoding, newline="\r\n")
     assert hello(start(saved), files).ask(PING) == PONG
-
-
-def copied(source: Path, target: Path) -> None:
-    target.mkdir(exist_ok=True)
-    for path in source.iterdir():
-        shutil.copy(path, target)
 
 
 def test_changed_certificate_files_are_reloaded_unless_they_are_invalid(
     start: Start, files: Path, others: Path, tmp_path: Path
 ) -> None:
     folder = tmp_path / "used"
-    copied(files, folder)
+    shutil.copytree(files, folder)
     edge = start(folder)
     client, before = hello(edge, files), shown(edge, files)
 
@@ -566,7 +551,7 @@ def test_a_reload_interval_of_zero_disables_automatic_reloading(
     start: Start, files: Path, others: Path, tmp_path: Path
 ) -> None:
     folder = tmp_path / "used"
-    copied(files, folder)
+    shutil.copytree(files, folder)
     edge = start(folder, tls_auto_reload_interval="0")
     before = shown(edge, files)
     shutil.copy(others / "redis.crt", folder)
@@ -601,8 +586,7 @@ def test_only_groups_of_tls_groups_are_accepted(start: Start, files: Path) -> No
     assert Client(edge, context).shake_hands().ask(PING) == PONG
 
 
-def test_tls_groups_needs_a_library_that_can_set_them(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
-    edge = start()
+def test_tls_groups_needs_a_library_that_can_set_them(hub, monkeypatch):
     monkeypatch.setattr("OpenSSL._util.lib", object())
     with pytest.raises(SetFailed, match="the installed version of cryptography cannot set groups"):
-        edge.set(("tls-groups", "X25519"))
+        hub.set(("tls-groups", "X25519"))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Iterator
 from contextlib import suppress
 
 import pytest
@@ -12,14 +11,8 @@ from miniredis.dispatch.clients.client_limits import ALL_READ_AHEAD_BYTES
 from miniredis.dispatch.clients.session import DRAWN_AHEAD_BYTES
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryServer
-from server.test_hub_loop import Wire, add_log
-
-
-@pytest.fixture
-def wire() -> Iterator[Wire]:
-    wire = Wire()
-    yield wire
-    wire.close()
+from server.hub_clients import Wire
+from server.test_hub_loop import add_log
 
 
 def test_a_delayed_write_is_logged_as_it_was_sent_although_more_has_arrived() -> None:
@@ -46,8 +39,7 @@ def test_a_client_in_memory_that_closes_behind_a_locked_key_has_its_requests_run
     assert client.session.closed
 
 
-def test_a_client_that_has_left_is_given_up_when_its_delayed_command_blocks(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_a_client_that_has_left_is_given_up_when_its_delayed_command_blocks(wire, client, connection):
     wire.engine.held_keys.hold(0, [b"jobs"])
     client.send(b"BLPOP jobs 0\r\n")
     client.shutdown(socket.SHUT_WR)
@@ -72,8 +64,7 @@ def send_what_fits(wire: Wire, client: socket.socket, data: bytes) -> bytes:
 LONG_PIPELINE = encode_command([b"APPEND", b"text", bytes(10_000)]) * 300
 
 
-def test_some_megabytes_behind_a_delayed_command_run_although_their_sender_has_left(wire: Wire) -> None:
-    client, _ = wire.connect()
+def test_some_megabytes_behind_a_delayed_command_run_although_their_sender_has_left(wire, client):
     wire.engine.held_keys.hold(0, [b"text"])
     assert not send_what_fits(wire, client, LONG_PIPELINE)
     client.close()
@@ -85,8 +76,7 @@ def test_some_megabytes_behind_a_delayed_command_run_although_their_sender_has_l
 @pytest.mark.parametrize(
     "setting", [b"client-query-buffer-limit 1mb", b"maxmemory 100mb", b"maxmemory-clients 2mb", b"maxmemory 0"]
 )
-def test_a_pipeline_behind_a_delayed_command_stays_with_its_sender(wire: Wire, setting: bytes) -> None:
-    client, connection = wire.connect()
+def test_a_pipeline_behind_a_delayed_command_stays_with_its_sender(wire, client, connection, setting):
     other = wire.memory.connect()
     assert other.call(b"CONFIG", b"SET", *setting.split()) == b"+OK\r\n"
     if setting == b"maxmemory 0":
@@ -99,9 +89,8 @@ def test_a_pipeline_behind_a_delayed_command_stays_with_its_sender(wire: Wire, s
     assert wire.memory.connect().call(b"STRLEN", b"text") == b":3000000\r\n"
 
 
-def test_a_pipeline_is_read_on_when_its_delayed_command_blocks(wire: Wire) -> None:
+def test_a_pipeline_is_read_on_when_its_delayed_command_blocks(wire, client, connection):
     """Otherwise the server would not see its sender leave."""
-    client, connection = wire.connect()
     wire.memory.connect().call(b"CONFIG", b"SET", b"maxmemory", b"100mb")
     wire.engine.held_keys.hold(0, [b"jobs"])
     rest = send_what_fits(wire, client, b"BLPOP jobs 0\r\n" + LONG_PIPELINE)
@@ -129,8 +118,7 @@ def test_a_closed_connection_that_waits_for_the_log_reports_no_events(wire: Wire
     assert wire.memory.connect().call(b"GET", b"n") == b"$1\r\n2\r\n"
 
 
-def test_a_client_that_reads_a_long_reply_slowly_is_not_idle(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_a_client_that_reads_a_long_reply_slowly_is_not_idle(wire, client, connection):
     wire.engine.client_limits.timeout_s = 10
     wire.engine.keyspace.databases[0].put(b"k", bytes(3_000_000))
     client.send(b"GET k\r\n")
@@ -145,8 +133,7 @@ def test_a_client_that_reads_a_long_reply_slowly_is_not_idle(wire: Wire) -> None
 ENDLESS = b"SADD s " + b"m" * 1000 + b"\r\nSRANDMEMBER s -9223372036854775807\r\nINCR n\r\n"
 
 
-def test_requests_behind_an_endless_reply_take_bounded_memory_and_run_at_the_close(wire: Wire) -> None:
-    client, connection = wire.connect()
+def test_requests_behind_an_endless_reply_take_bounded_memory_and_run_at_the_close(wire, client, connection):
     client.send(ENDLESS)
     wire.turns(50)
     assert DRAWN_AHEAD_BYTES <= connection.unsent_bytes() < 1.1 * DRAWN_AHEAD_BYTES

@@ -12,6 +12,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from embedded.processes import eventually
 from miniredis.testing import MiniRedis, StartFailed
 from miniredis.testing.memory import MemoryServer
 from miniredis.testing.server import configuration
@@ -24,8 +25,12 @@ def plain_client(server: MiniRedis, **options: Any) -> Any:
     return server.client(retry=Retry(NoBackoff(), 0), **options)
 
 
-def test_an_error_fault_fails_the_given_number_of_calls(server: MiniRedis):
-    client = plain_client(server)
+@pytest.fixture
+def client(server):
+    return plain_client(server)
+
+
+def test_an_error_fault_fails_the_given_number_of_calls(client, server):
     server.faults.error("LOADING not yet", "get", times=2)
     assert server.faults.pending() == ["error LOADING not yet command GET nth 1 times 2"]
     client.set("key", "v")
@@ -36,8 +41,7 @@ def test_an_error_fault_fails_the_given_number_of_calls(server: MiniRedis):
     assert server.faults.pending() == []
 
 
-def test_nth_delays_a_fault_until_that_call(server: MiniRedis):
-    client = plain_client(server)
+def test_nth_delays_a_fault_until_that_call(client, server):
     server.faults.error("MOVED 3999 127.0.0.1:6381", "SET", nth=3)
     client.set("key", 1)
     client.set("key", 2)
@@ -63,8 +67,7 @@ def test_a_fault_can_be_limited_to_one_client(server: MiniRedis):
     assert meant.get("key") is None
 
 
-def test_a_fault_for_a_container_command_applies_to_its_subcommands(server: MiniRedis):
-    client = plain_client(server)
+def test_a_fault_for_a_container_command_applies_to_its_subcommands(client, server):
     client.ping()
     server.faults.error("ERR any", "config")
     server.faults.error("ERR one", "CONFIG|GET", nth=2)
@@ -75,8 +78,7 @@ def test_a_fault_for_a_container_command_applies_to_its_subcommands(server: Mini
         client.config_get("hz")
 
 
-def test_a_fault_can_be_removed(server: MiniRedis):
-    client = plain_client(server)
+def test_a_fault_can_be_removed(client, server):
     client.ping()
     fault = server.faults.error("ERR no")
     server.faults.remove(fault)
@@ -129,26 +131,17 @@ def test_a_delay_of_a_server_in_a_thread_takes_real_time(start: Start):
     assert time.monotonic() - began >= 0.05
 
 
-def test_a_dropped_request_is_not_run(server: MiniRedis):
+@pytest.mark.parametrize(("fault", "is_run"), [("drop", False), ("lose_reply", True)])
+def test_a_request_with_a_lost_reply_is_run_and_a_dropped_one_is_not(server, fault, is_run):
     client = plain_client(server, socket_timeout=1)
     client.ping()
-    server.faults.drop("INCRBY")
+    getattr(server.faults, fault)("INCRBY")
     with pytest.raises(redis.TimeoutError):
         client.incr("n")
-    assert "n" not in server.db[0]
+    assert server.db[0]["n"] == b"1" if is_run else "n" not in server.db[0]
 
 
-def test_a_request_with_a_lost_reply_is_run(server: MiniRedis):
-    client = plain_client(server, socket_timeout=1)
-    client.ping()
-    server.faults.lose_reply("INCRBY")
-    with pytest.raises(redis.TimeoutError):
-        client.incr("n")
-    assert server.db[0]["n"] == b"1"
-
-
-def test_a_reset_fault_closes_the_connection(server: MiniRedis):
-    client = plain_client(server)
+def test_a_reset_fault_closes_the_connection(client, server):
     client.ping()
     server.faults.reset("INCRBY")
     with pytest.raises(redis.ConnectionError):
@@ -156,8 +149,7 @@ def test_a_reset_fault_closes_the_connection(server: MiniRedis):
     assert client.incr("n") == 1
 
 
-def test_a_truncate_fault_cuts_the_reply_and_closes_the_connection(server: MiniRedis):
-    client = plain_client(server)
+def test_a_truncate_fault_cuts_the_reply_and_closes_the_connection(client, server):
     client.set("key", "a long value")
     client.rpush("list", *range(5000))
     server.faults.truncate(8, "GET")
@@ -178,8 +170,7 @@ def test_a_truncate_fault_cuts_the_reply_of_a_blocked_command():
             client.blpop("queue", timeout=3)
 
 
-def test_an_error_fault_on_a_queued_command_aborts_the_transaction(server: MiniRedis):
-    client = plain_client(server)
+def test_an_error_fault_on_a_queued_command_aborts_the_transaction(client, server):
     client.ping()
     server.faults.error("ERR not this one", "INCRBY")
     with pytest.raises(redis.ResponseError, match="not this one"), client.pipeline() as pipe:
@@ -187,8 +178,7 @@ def test_an_error_fault_on_a_queued_command_aborts_the_transaction(server: MiniR
     assert "key" not in server.db[0]
 
 
-def test_the_fault_command_adds_lists_and_removes_faults(server: MiniRedis):
-    client = plain_client(server)
+def test_the_fault_command_adds_lists_and_removes_faults(client):
 
     def fault(*words: object) -> Any:
         return client.execute_command("FAULT", *words)
@@ -261,15 +251,15 @@ def test_failover_promotes_a_replica(start: Start):
     primary.db[0]["key"] = "v"
     replica = start(replicaof=["127.0.0.1", primary.port], repl_diskless_sync_delay=0)
     old, new = plain_client(primary), plain_client(replica)
-    wait_for(lambda: new.info("replication")["master_link_status"] == "up")
+    eventually(lambda: new.info("replication")["master_link_status"] == "up")
     assert new.get("key") == b"v"
     with pytest.raises(redis.ReadOnlyError):
         new.set("key", "w")
     primary.failover(replica)
     assert new.role()[0] == b"master"
     assert new.set("key", "w")
-    wait_for(lambda: old.info("replication").get("master_link_status") == "up")
-    wait_for(lambda: old.get("key") == b"w")
+    eventually(lambda: old.info("replication").get("master_link_status") == "up")
+    eventually(lambda: old.get("key") == b"w")
 
 
 @pytest.mark.medium
@@ -287,19 +277,12 @@ def test_a_replica_gets_the_data_of_a_new_primary_with_the_same_seed(start: Star
     first, second = start(repl_diskless_sync_delay=0), start(repl_diskless_sync_delay=0)
     replica, other = start(replicaof=["127.0.0.1", first.port]), start(replicaof=["127.0.0.1", second.port])
     for primary, its_replica, value in ((first, replica, "1"), (second, other, "2")):
-        wait_for(lambda: plain_client(its_replica).info("replication")["master_link_status"] == "up")  # noqa: B023
+        eventually(lambda: plain_client(its_replica).info("replication")["master_link_status"] == "up")  # noqa: B023
         assert plain_client(primary).pipeline(transaction=False).set("key", value).wait(1, 0).execute() == [True, 1]
     moved = plain_client(replica)
     moved.replicaof("127.0.0.1", second.port)
-    wait_for(lambda: moved.info("replication")["master_link_status"] == "up")
+    eventually(lambda: moved.info("replication")["master_link_status"] == "up")
     assert moved.get("key") == b"2"
-
-
-def wait_for(holds: Callable[[], bool]) -> None:
-    """Repeat until the condition holds."""
-    end = time.monotonic() + 30
-    while not holds():
-        assert time.monotonic() < end
 
 
 def test_a_server_has_the_fault_command_while_it_has_the_module():
@@ -312,6 +295,7 @@ def test_a_server_has_the_fault_command_while_it_has_the_module():
 
 
 @pytest.mark.parametrize("frozen", [False, True])
+@pytest.mark.medium
 def test_start_returns_with_the_data_or_fails(tmp_path: Path, frozen: bool):
     with MiniRedis("thread", dir=tmp_path) as server:
         server.command("DEBUG", "POPULATE", 3000)

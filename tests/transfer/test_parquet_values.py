@@ -64,6 +64,7 @@ def exported_cases(desk, seed):
 
 
 @pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 150), marks=pytest.mark.nightly)], ids=str)
+@pytest.mark.medium
 def test_a_reader_of_parquet_gets_the_stored_values(desk, seeds):
     for seed in seeds:
         for content, columns in exported_cases(desk, seed):

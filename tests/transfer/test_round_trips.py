@@ -88,7 +88,7 @@ def round_trips(examples):
     return test
 
 
-test_export_then_import_gives_the_same_records = pytest.mark.slow(round_trips(20))
+test_export_then_import_gives_the_same_records = pytest.mark.slow(round_trips(10))
 test_export_then_import_gives_the_same_records_in_many_cases = pytest.mark.nightly(round_trips(200))
 
 

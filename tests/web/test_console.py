@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import json
+from unittest.mock import Mock
 
 import pytest
 from twisted.internet.defer import fail
 
-from miniredis.commands.context import Context
 from miniredis.resp.errors import ReplyError
 from miniredis.web.logins import IDLE_S, MAX_LOGINS, Logins
 from miniredis.web.site import MAX_BODY
@@ -24,6 +24,11 @@ def guarded() -> ConsoleUnderTest:
 @pytest.fixture
 def unguarded() -> ConsoleUnderTest:
     return ConsoleUnderTest()
+
+
+@pytest.fixture
+def cookie(guarded):
+    return guarded.cookie("secret")
 
 
 # -- the page
@@ -90,8 +95,7 @@ def test_ten_failed_logins_block_an_address_for_a_minute(guarded: ConsoleUnderTe
     assert guarded.log_in("secret").code == 303
 
 
-def test_logging_out_needs_the_token_and_ends_the_login(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_logging_out_needs_the_token_and_ends_the_login(guarded, cookie):
     body = b"token=" + guarded.token(cookie).encode()
     form = "application/x-www-form-urlencoded"
     assert guarded.fetch("/logout", "POST", b"token=x", cookie=cookie, content_type=form).code == 403
@@ -100,16 +104,14 @@ def test_logging_out_needs_the_token_and_ends_the_login(guarded: ConsoleUnderTes
     assert guarded.fetch("/api/status", cookie=cookie).code == 401
 
 
-def test_an_idle_login_expires(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_an_idle_login_expires(guarded, cookie):
     guarded.server.clock.advance(IDLE_S - 1)
     assert guarded.fetch("/api/status", cookie=cookie).code == 200
     guarded.server.clock.advance(IDLE_S + 1)
     assert guarded.fetch("/api/status", cookie=cookie).code == 401
 
 
-def test_changing_the_password_ends_existing_logins(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_changing_the_password_ends_existing_logins(guarded, cookie):
     client = guarded.server.connect()
     client.call(b"AUTH", b"secret")
     client.call(b"CONFIG", b"SET", b"requirepass", b"other")
@@ -118,11 +120,8 @@ def test_changing_the_password_ends_existing_logins(guarded: ConsoleUnderTest) -
 
 
 def test_a_user_without_permission_for_info_gets_the_error(guarded: ConsoleUnderTest) -> None:
-    def refuse(ctx: Context, argv: list[bytes]) -> object:
-        raise ReplyError(b"NOPERM no")
-
     cookie = guarded.cookie("secret")
-    guarded.server.engine.commands.by_name[b"info"].run = refuse
+    guarded.server.engine.commands.by_name[b"info"].run = Mock(side_effect=ReplyError(b"NOPERM no"))
     answer = guarded.fetch("/api/status", cookie=cookie)
     assert answer.code == 403
     assert json.loads(answer.text) == {"error": "NOPERM no"}
@@ -265,8 +264,7 @@ def command(console: ConsoleUnderTest, cookie: str, body: object, **headers: str
     return console.fetch("/api/command", "POST", json.dumps(body).encode(), cookie=cookie, **headers)
 
 
-def test_the_command_api_runs_commands(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_the_command_api_runs_commands(guarded, cookie):
     token = guarded.token(cookie)
     assert json.loads(command(guarded, cookie, {"argv": ["SET", "k", 5], "db": 3}, x_token=token).text) == {
         "reply": {"ok": "OK"}
@@ -275,15 +273,13 @@ def test_the_command_api_runs_commands(guarded: ConsoleUnderTest) -> None:
     assert json.loads(command(guarded, cookie, {"argv": ["GET", "k"]}, x_token=token).text) == {"reply": None}
 
 
-def test_the_command_api_does_not_fall_back_to_another_database(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_the_command_api_does_not_fall_back_to_another_database(guarded, cookie):
     token = guarded.token(cookie)
     assert "out of range" in command(guarded, cookie, {"argv": ["SET", "k", 5], "db": 99}, x_token=token).text
     assert json.loads(command(guarded, cookie, {"argv": ["GET", "k"]}, x_token=token).text) == {"reply": None}
 
 
-def test_the_command_api_needs_the_token(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_the_command_api_needs_the_token(guarded, cookie):
     assert command(guarded, cookie, {"argv": ["PING"]}).code == 403
     assert command(guarded, cookie, {"argv": ["PING"]}, x_token="é").code == 403
 
@@ -291,13 +287,11 @@ def test_the_command_api_needs_the_token(guarded: ConsoleUnderTest) -> None:
 @pytest.mark.parametrize(
     "body", [{}, [], {"argv": []}, {"argv": [1.5]}, {"argv": [{"b64": "!"}]}, {"argv": "PING", "db": "x"}]
 )
-def test_the_command_api_refuses_invalid_bodies(guarded: ConsoleUnderTest, body: object) -> None:
-    cookie = guarded.cookie("secret")
+def test_the_command_api_refuses_invalid_bodies(guarded, cookie, body):
     assert command(guarded, cookie, body, x_token=guarded.token(cookie)).code == 400
 
 
-def test_disconnecting_ends_a_blocked_command(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_disconnecting_ends_a_blocked_command(guarded, cookie):
     visit = Visit(guarded.root)
     body = json.dumps({"argv": ["BLPOP", "list", "0"]}).encode()
     visit.send("POST", "/api/command", body, cookie=cookie, x_token=guarded.token(cookie))
@@ -307,8 +301,7 @@ def test_disconnecting_ends_a_blocked_command(guarded: ConsoleUnderTest) -> None
     assert len(guarded.server.engine.clients.sessions) == 0
 
 
-def test_unsupported_http_methods_are_refused(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_unsupported_http_methods_are_refused(guarded, cookie):
     assert guarded.fetch("/", "DELETE", cookie=cookie).code == 405
     assert guarded.fetch("/", "POST", b"x", cookie=cookie).code == 405
     assert guarded.fetch("/logout", cookie=cookie).code == 405
@@ -316,8 +309,7 @@ def test_unsupported_http_methods_are_refused(guarded: ConsoleUnderTest) -> None
     assert guarded.fetch("/socket", cookie=cookie).code == 426
 
 
-def test_a_head_request_returns_no_body(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_a_head_request_returns_no_body(guarded, cookie):
     for path in ("/", "/api/status", "/static/app.css"):
         answer = guarded.fetch(path, "HEAD", cookie=cookie)
         assert (answer.code, answer.body) == (200, b"")
@@ -335,8 +327,7 @@ def test_a_too_long_body_closes_the_connection(guarded: ConsoleUnderTest) -> Non
     assert chunked.transport.disconnecting
 
 
-def test_an_exception_is_logged_and_not_shown_to_the_browser(guarded: ConsoleUnderTest) -> None:
-    cookie = guarded.cookie("secret")
+def test_an_exception_is_logged_and_not_shown_to_the_browser(guarded, cookie):
     guarded.console.lane_of = lambda *words: _Broken()  # type: ignore[method-assign,assignment]
     answer = guarded.fetch("/api/status", cookie=cookie)
     assert answer.code == 500

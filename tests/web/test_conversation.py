@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from wsproto.events import BytesMessage, Pong
 
-from miniredis.commands.context import Context
 from miniredis.resp.errors import ReplyError
 from miniredis.web.conversation import BAD_MESSAGE, LOGGED_OUT, MAX_EVENTS, MAX_WAITING
 from web.consoles import ORIGIN, ConsoleUnderTest, WebSocket
@@ -139,10 +139,7 @@ def test_disconnecting_stops_the_samples(console: ConsoleUnderTest, page: WebSoc
 
 
 def test_a_user_without_permission_for_info_gets_no_samples(console: ConsoleUnderTest, page: WebSocket) -> None:
-    def refuse(ctx: Context, argv: list[bytes]) -> object:
-        raise ReplyError(b"NOPERM no")
-
-    console.server.engine.commands.by_name[b"info"].run = refuse
+    console.server.engine.commands.by_name[b"info"].run = Mock(side_effect=ReplyError(b"NOPERM no"))
     page.send({"watch": True})
     console.advance(1.05)
     (message,) = page.received()

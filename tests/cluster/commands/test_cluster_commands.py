@@ -17,7 +17,6 @@ from modules.searching_cluster import NodeLinks
 from cluster.harness import MemoryCluster, MemoryNode, alone, formed, nodes_of, quick_config
 
 OK = b"+OK\r\n"
-NOWHERE = b"0" * 40
 
 
 @pytest.fixture
@@ -56,8 +55,7 @@ def test_cluster_info_counts_slots_nodes_and_messages() -> None:
     assert "cluster_nodes_fail:1\r\n" in failing
 
 
-def test_cluster_nodes_shows_one_line_for_each_node() -> None:
-    first, second, *_ = nodes_of(formed(3, 1))
+def test_cluster_nodes_shows_one_line_for_each_node(first, second):
     text = first.call("CLUSTER", "NODES").decode()
     assert text.count("\n") == 8
     assert re.search(rf"{first.id.decode()} 127.0.0.1:7001@17001 myself,master - 0 \d+ 1 connected 0-5460\n", text)
@@ -65,8 +63,7 @@ def test_cluster_nodes_shows_one_line_for_each_node() -> None:
     assert re.search(rf"127.0.0.1:7005@17005 slave {replica} 0 \d+ 2 connected\n", text)
 
 
-def test_cluster_slots_and_shards_show_the_nodes_of_each_range() -> None:
-    joined = formed(3, 1)
+def test_cluster_slots_and_shards_show_the_nodes_of_each_range(joined):
     first, *_, replica = nodes_of(joined)
     for node in nodes_of(joined):
         node.replication.position = 100
@@ -150,7 +147,6 @@ def test_info_counts_cluster_connections() -> None:
     assert b"cluster_connections:4\r\n" in first.call("INFO", "clients")
     assert b"mem_cluster_links:0\r\n" in first.call("INFO", "memory")
     link = next(node.link for node in first.view.peers() if node.id == second.id)
-    assert link is not None
     link.is_up = False
     assert b"cluster_connections:3\r\n" in first.call("INFO", "clients")
     assert b"cluster_connections:0\r\n" in MemoryServer().connect().call(b"INFO", b"clients")
@@ -162,8 +158,7 @@ def test_cluster_myid_and_myshardid_show_the_ids(node: MemoryNode) -> None:
     assert b"KEYSLOT" in node.call("CLUSTER", "HELP")
 
 
-def test_cluster_replicas_and_slaves_list_the_replicas_of_a_primary() -> None:
-    joined = formed(3, 1)
+def test_cluster_replicas_and_slaves_list_the_replicas_of_a_primary(joined):
     first, *_, replica = nodes_of(joined)
     third = nodes_of(joined)[2]
     for word in ("REPLICAS", "SLAVES"):
@@ -232,9 +227,7 @@ def test_blocked_clients_receive_clusterdown(node: MemoryNode) -> None:
         assert waiting.received() == reply
 
 
-def test_publish_reaches_all_nodes_and_spublish_the_nodes_of_the_shard() -> None:
-    joined = formed(3, 1)
-    first, second, _, replica, *_ = nodes_of(joined)
+def test_publish_reaches_all_nodes_and_spublish_the_nodes_of_the_shard(first, second, replica, joined):
     listeners = [each.server.connect() for each in (second, replica)]
     for listener in listeners:
         listener.call(b"SUBSCRIBE", b"news")
@@ -260,8 +253,7 @@ def test_cluster_forget_removes_a_node_for_a_minute() -> None:
     assert first.view.find(third.id) is not None
 
 
-def test_replicas_cannot_forget_their_primary_nor_be_replicated() -> None:
-    joined = formed(3, 1)
+def test_replicas_cannot_forget_their_primary_nor_be_replicated(joined):
     first, second, third, replica, other, _ = nodes_of(joined)
     assert replica.call("CLUSTER", "FORGET", first.id) == b"-ERR Can't forget my master!\r\n"
     assert other.call("CLUSTER", "REPLICATE", replica.id).startswith(b"-ERR I can only replicate a master")
@@ -277,9 +269,7 @@ def test_replicas_cannot_forget_their_primary_nor_be_replicated() -> None:
 
 
 @pytest.mark.parametrize("offset", [0, 14])
-def test_with_if_empty_only_a_replica_that_has_data_takes_over(offset: int) -> None:
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
+def test_with_if_empty_only_a_replica_that_has_data_takes_over(first, replica, joined, offset):
     replica.call("CONFIG", "SET", "cluster-replica-no-failover", "if-empty")
     replica.replication.position = offset
     first.is_down = True
@@ -288,9 +278,7 @@ def test_with_if_empty_only_a_replica_that_has_data_takes_over(offset: int) -> N
 
 
 @pytest.mark.medium
-def test_cluster_failover_needs_a_reachable_primary() -> None:
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
+def test_cluster_failover_needs_a_reachable_primary(first, replica, joined):
     joined.nodes[first.port].is_down = True
     replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
     joined.run(4)

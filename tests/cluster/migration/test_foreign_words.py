@@ -91,6 +91,12 @@ VALKEY = b"redis_version:7.2.4\r\nvalkey_version:9.1.0\r\n"
 REDIS = b"redis_version:8.8.0\r\n"
 
 
+@pytest.fixture
+def pair():
+    """Two nodes of Valkey, without keys."""
+    return Pair(VALKEY, 0)
+
+
 @pytest.mark.parametrize("says", [VALKEY, REDIS])
 def test_migrateslots_moves_slots_with_their_keys(says: bytes) -> None:
     pair = Pair(says)
@@ -152,8 +158,7 @@ def begun(pair: Pair) -> MemoryClient:
     return client
 
 
-def test_a_pending_entry_of_a_deleted_message_arrives_from_valkey() -> None:
-    pair = Pair(VALKEY, 0)
+def test_a_pending_entry_of_a_deleted_message_arrives_from_valkey(pair):
     client = begun(pair)
     client.call(b"XGROUP", b"CREATE", KEY % 1, b"g", b"5-0", b"MKSTREAM")
     options = b"TIME %d RETRYCOUNT 3 JUSTID FORCE" % (pair.target.engine.time.wall_ms() + 400)  # its clock is ahead
@@ -186,8 +191,7 @@ def test_changes_beyond_a_limit_wait_at_redis_until_its_snapshot_ends(monkeypatc
     pair.assert_moved(50)
 
 
-def test_a_valkey_source_receives_no_replies_to_its_commands() -> None:
-    pair = Pair(VALKEY, 0)
+def test_a_valkey_source_receives_no_replies_to_its_commands(pair):
     client = begun(pair)
     assert client.call(b"SET", KEY % 1, b"v") == b""
     assert client.call(b"DEL", KEY % 1, KEY % 2) == b"", "several keys, of which some are missing"
@@ -202,8 +206,7 @@ def test_a_valkey_source_receives_no_replies_to_its_commands() -> None:
 @pytest.mark.parametrize(
     "words", [(b"SET", b"other", b"v"), (b"NOCOMMAND",), (b"LPUSH", KEY % 1, b"x"), (b"MULTI", b"EXEC")]
 )
-def test_a_failing_command_ends_the_import(words: tuple[bytes, ...]) -> None:
-    pair = Pair(VALKEY, 0)
+def test_a_failing_command_ends_the_import(pair, words):
     client = begun(pair)
     client.call(b"SET", KEY % 1, b"v")
     client.call(*words)
@@ -213,8 +216,7 @@ def test_a_failing_command_ends_the_import(words: tuple[bytes, ...]) -> None:
     assert pair.target.call("DBSIZE") == b":0\r\n"
 
 
-def test_failing_queued_and_delayed_commands_end_the_import() -> None:
-    pair = Pair(VALKEY, 0)
+def test_failing_queued_and_delayed_commands_end_the_import(pair):
     client = begun(pair)
     for words in ((b"SET", KEY % 1, b"v"), (b"MULTI",), (b"SET", KEY % 2, b"v"), (b"LPUSH", KEY % 1, b"x")):
         client.call(*words)
@@ -230,8 +232,7 @@ def test_failing_queued_and_delayed_commands_end_the_import() -> None:
     assert client.is_closed
 
 
-def test_a_silent_source_receives_acks_and_a_lost_one_fails_the_import() -> None:
-    pair = Pair(VALKEY, 0)
+def test_a_silent_source_receives_acks_and_a_lost_one_fails_the_import(pair):
     client = begun(pair)
     pair.target.server.advance(1.1)
     assert client.received().endswith(b"ACK\r\n")
@@ -305,8 +306,7 @@ def test_invalid_syncslots_commands_are_refused() -> None:
 
 
 @pytest.mark.parametrize("outcome", [b"SUCCESS", b"FAILED"])
-def test_a_replica_of_valkey_follows_imports_by_the_log(outcome: bytes) -> None:
-    pair = Pair(VALKEY, 0)
+def test_a_replica_of_valkey_follows_imports_by_the_log(pair, outcome):
     log = AofReader()
     say = [b"CLUSTER", b"SYNCSLOTS"]
     words = [b"ESTABLISH", b"SOURCE", pair.source.id, b"NAME", b"n" * 40, b"SLOTSRANGE", b"0", b"10"]
@@ -318,8 +318,7 @@ def test_a_replica_of_valkey_follows_imports_by_the_log(outcome: bytes) -> None:
     assert pair.target.world.announced == {}
 
 
-def test_writes_stay_paused_until_the_last_export_ends() -> None:
-    pair = Pair(VALKEY, 0)
+def test_writes_stay_paused_until_the_last_export_ends(pair):
     ranges = ("SLOTSRANGE", 0, 10, "NODE", pair.target.id, "SLOTSRANGE", 20, 30, "NODE", pair.target.id)
     assert pair.source.call("CLUSTER", "MIGRATESLOTS", *ranges) == OK
     first, second = pair.source.cluster.migrations.exports()
@@ -342,8 +341,7 @@ def test_an_export_fails_when_another_node_owns_the_slots(monkeypatch: pytest.Mo
     assert pair.message(pair.source) == b"The slots are another node's"
 
 
-def test_large_values_are_sent_in_pieces() -> None:
-    pair = Pair(VALKEY, 0)
+def test_large_values_are_sent_in_pieces(pair):
     for number in range(5):
         pair.source.call("SET", KEY % number, "v" * 2_000_000)
     stream = SlotStream(pair.source.engine, [0], pytest.fail)
@@ -390,8 +388,7 @@ def test_slots_are_granted_only_when_the_target_knows_the_epoch_of_the_source() 
     pair.assert_moved()
 
 
-def test_the_source_keeps_its_epoch_during_a_handover() -> None:
-    pair = Pair(VALKEY, 0)
+def test_the_source_keeps_its_epoch_during_a_handover(pair):
     first, second = sorted((pair.source, pair.third), key=lambda node: node.id)
     first.world.pause_writes(1000, is_migration=True)
     epoch = first.view.myself.config_epoch = second.view.myself.config_epoch = 3

@@ -32,10 +32,14 @@ def assign(pair: Pair, owner) -> None:
         pair.source.view.assign(slot, pair.source.view.find(owner.id))
 
 
+@pytest.fixture
+def pair():
+    return Pair()
+
+
 @pytest.mark.parametrize("step", ["connecting", "establishing", "copying", "paused"])
 @pytest.mark.parametrize("way", ["reset", "cancel all", "cancel one"])
-def test_after_an_early_end_the_source_serves_at_once_and_the_target_drops_late_keys(step, way):
-    pair = Pair()
+def test_after_an_early_end_the_source_serves_at_once_and_the_target_drops_late_keys(pair, step, way):
     relay = pair.stop_at(step)
     assert pair.order().startswith(b"-ERR I am already migrating slot")
     expected = break_off(pair, relay, way)
@@ -47,8 +51,7 @@ def test_after_an_early_end_the_source_serves_at_once_and_the_target_drops_late_
     pair.assert_only_with(pair.source)
 
 
-def test_a_migration_can_be_cancelled_before_it_has_a_connection():
-    pair = Pair()
+def test_a_migration_can_be_cancelled_before_it_has_a_connection(pair):
     assert pair.order() == call(pair.source, "CLUSTER CANCELSLOTMIGRATIONS") == OK
     pair.step()
     pair.assert_only_with(pair.source)
@@ -99,8 +102,7 @@ def test_slots_that_the_bus_has_given_to_another_node_are_not_offered(kind):
         ("offered", "FLUSHALL", "The database was flushed"),
     ],
 )
-def test_a_flush_at_the_target_ends_its_import(step, command, message):
-    pair = Pair()
+def test_a_flush_at_the_target_ends_its_import(pair, step, command, message):
     relay = pair.stop_at(step)
     assert call(pair.target, command) == OK
     relay.resume()
@@ -109,8 +111,7 @@ def test_a_flush_at_the_target_ends_its_import(step, command, message):
     pair.assert_only_with(pair.source)
 
 
-def test_a_change_that_the_log_lacks_ends_a_migration():
-    pair = Pair()
+def test_a_change_that_the_log_lacks_ends_a_migration(pair):
     relay = pair.stop_at("copying")
     for listener in pair.source.engine.storage.on_unlogged_change:
         listener()
@@ -119,8 +120,7 @@ def test_a_change_that_the_log_lacks_ends_a_migration():
     pair.assert_only_with(pair.source)
 
 
-def test_the_pause_holds_all_writes_but_no_reads_and_lasts_until_the_offer():
-    pair = Pair()
+def test_the_pause_holds_all_writes_but_no_reads_and_lasts_until_the_offer(pair):
     relay = pair.stop_at("paused")
     writer = send(pair.source, "SET {c} 1")
     assert call(pair.source, "GET {a}") == b"$4\r\nword\r\n"
@@ -134,15 +134,13 @@ def test_the_pause_holds_all_writes_but_no_reads_and_lasts_until_the_offer():
     pair.assert_only_with(pair.target)
 
 
-def test_setslot_is_refused_at_a_target_that_imports_the_slot():
-    pair = Pair()
+def test_setslot_is_refused_at_a_target_that_imports_the_slot(pair):
     pair.stop_at("copying")
     for action in ("STABLE", f"NODE {pair.target.id.decode()}"):
         assert call(pair.target, f"CLUSTER SETSLOT 3300 {action}").startswith(UNDECIDED)
 
 
-def test_a_request_without_a_reply_ends_a_migration_and_its_task_tries_again():
-    pair = Pair()
+def test_a_request_without_a_reply_ends_a_migration_and_its_task_tries_again(pair):
     call(pair.target, "CLUSTER MIGRATION IMPORT 3300 3300 15495 15495")
     relay = pair.catch(b"ESTABLISH")
     pair.run(ANSWER_S - 0.2)
@@ -154,8 +152,7 @@ def test_a_request_without_a_reply_ends_a_migration_and_its_task_tries_again():
     pair.assert_only_with(pair.target)
 
 
-def test_a_wrong_masterauth_is_named_in_the_log():
-    pair = Pair()
+def test_a_wrong_masterauth_is_named_in_the_log(pair):
     call(pair.target, "CONFIG SET requirepass secret")
     pair.write("CONFIG SET masterauth wrong")
     assert pair.order() == OK
@@ -179,8 +176,7 @@ def in_doubt(pair: Pair, step: str, way: str) -> tuple[Relay, Relay]:
 
 
 @pytest.mark.parametrize("way", ["reset", "cancel all"])
-def test_offered_slots_wait_for_the_answer_of_the_target_and_a_late_finish_cannot_change_it(way):
-    pair = Pair()
+def test_offered_slots_wait_for_the_answer_of_the_target_and_a_late_finish_cannot_change_it(pair, way):
     relay, question = in_doubt(pair, "offered", way)
     call(pair.source, f"{PAUSE_LIMIT} 500")
     clients = [send(pair.source, each) for each in ("GET {a}", "LPOP {b}", "SCAN 0")]
@@ -199,8 +195,7 @@ def test_offered_slots_wait_for_the_answer_of_the_target_and_a_late_finish_canno
 
 
 @pytest.mark.parametrize("way", ["reset", "cancel one"])
-def test_a_target_whose_reply_is_lost_serves_and_keeps_its_receipt_until_the_source_knows(way):
-    pair = Pair()
+def test_a_target_whose_reply_is_lost_serves_and_keeps_its_receipt_until_the_source_knows(pair, way):
     _, question = in_doubt(pair, "taken", way)
     pair.run(0.5)
     assert call(pair.target, "GET {a}") == b"$4\r\nword\r\n"
@@ -211,8 +206,7 @@ def test_a_target_whose_reply_is_lost_serves_and_keeps_its_receipt_until_the_sou
 
 
 @pytest.mark.parametrize(("step", "state"), [("offered", "failed"), ("taken", "success")])
-def test_the_operator_can_name_the_owner_of_offered_slots(step, state):
-    pair = Pair()
+def test_the_operator_can_name_the_owner_of_offered_slots(pair, step, state):
     relay, question = in_doubt(pair, step, "reset")
     relay.reset()
     owner = pair.source if step == "offered" else pair.target

@@ -90,7 +90,6 @@ class MemoryTarget(Target):
         return reply
 
     def fail(self) -> None:
-        assert self.pending is not None
         self.pending[1].errback(NotSent())
 
 

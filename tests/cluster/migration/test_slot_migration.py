@@ -54,6 +54,13 @@ class Moving:
         return node.cluster.migrations.log[0].state.value
 
 
+def under_way(keys: int, answers: int = 1) -> Moving:
+    (moving := Moving(keys)).begin()
+    for _ in range(answers):
+        moving.answer()
+    return moving
+
+
 def test_migrateslots_moves_slots_with_their_keys() -> None:
     moving = Moving(1000)
     moving.source.call("PEXPIRE", KEY % 3, 100_000)
@@ -93,10 +100,7 @@ def test_info_shows_the_buffers_and_the_traffic_of_a_migration() -> None:
 
 @pytest.mark.medium
 def test_writes_during_a_migration_reach_the_target() -> None:
-    moving = Moving(1000)
-    moving.begin()
-    moving.answer()
-    moving.answer()
+    moving = under_way(1000, answers=2)
     assert moving.target.call("GET", KEY % 0) == b"-MOVED 0 127.0.0.1:7001\r\n"
     for number in range(0, 1000, 10):
         assert moving.source.call("APPEND", KEY % number, "w") == b":2\r\n"
@@ -132,9 +136,7 @@ def test_keys_are_collected_slot_by_slot() -> None:
 
 @pytest.mark.medium
 def test_writes_at_the_end_of_a_migration_wait_and_are_redirected() -> None:
-    moving = Moving(10)
-    moving.begin()
-    moving.answer()
+    moving = under_way(10)
     writer = moving.source.server.connect()
     assert writer.call(b"APPEND", KEY % 1, b"w") == b""
     assert writer.call(b"PING") == b""
@@ -144,10 +146,7 @@ def test_writes_at_the_end_of_a_migration_wait_and_are_redirected() -> None:
 
 @pytest.mark.medium
 def test_a_lost_connection_fails_the_migration_and_changes_nothing() -> None:
-    moving = Moving(1000)
-    moving.begin()
-    moving.answer()
-    moving.answer()
+    moving = under_way(1000, answers=2)
     moving.links.asked.pop().fail()
     moving.joined.run(1)
     assert moving.state(moving.source) == moving.state(moving.target) == b"failed"
@@ -163,10 +162,7 @@ def test_a_lost_connection_fails_the_migration_and_changes_nothing() -> None:
 @pytest.mark.medium
 def test_an_import_keeps_its_keys_while_those_of_a_failed_import_are_deleted() -> None:
     """Keys of a failed import are deleted in slices: the turn of a slot may come when it is being imported again."""
-    moving = Moving(1000)
-    moving.begin()
-    moving.answer()
-    moving.answer()
+    moving = under_way(1000, answers=2)
     moving.target.world.drop_keys([0])
     moving.joined.run(1)
     moving.finish()
@@ -175,9 +171,7 @@ def test_an_import_keeps_its_keys_while_those_of_a_failed_import_are_deleted() -
 
 
 def test_paused_writes_continue_after_a_failed_migration() -> None:
-    moving = Moving(10)
-    moving.begin()
-    moving.answer()
+    moving = under_way(10)
     writer = moving.source.server.connect()
     assert writer.call(b"APPEND", KEY % 1, b"w") == b""
     moving.links.asked.pop().fail()
@@ -187,9 +181,7 @@ def test_paused_writes_continue_after_a_failed_migration() -> None:
 
 @pytest.mark.medium
 def test_a_slot_is_not_served_until_the_target_says_that_it_has_not_taken_it() -> None:
-    moving = Moving(0)
-    moving.begin()
-    moving.answer()
+    moving = under_way(0)
     moving.links.asked.pop().fail()
     assert moving.source.call("SET", "b", "another slot") == OK
     assert moving.source.call("SET", KEY % 1, "v") == b""
@@ -212,9 +204,7 @@ def test_a_migration_to_an_unreachable_target_fails() -> None:
 
 
 def test_cancelslotmigrations_and_flushall_end_a_migration() -> None:
-    moving = Moving(1000)
-    moving.begin()
-    moving.answer()
+    moving = under_way(1000)
     assert moving.source.call("CLUSTER", "CANCELSLOTMIGRATIONS") == OK
     assert moving.source.call("CLUSTER", "CANCELSLOTMIGRATIONS") == b"-ERR No migrations ongoing\r\n"
     assert moving.state(moving.source) == b"cancelled"
@@ -245,7 +235,6 @@ def test_a_primary_that_migrated_all_its_slots_becomes_a_replica_of_the_target()
     moving = Moving(10)
     assert moving.begin(0, 5460) == OK
     moving.finish()
-    assert moving.source.view.myself.primary is not None
     assert moving.source.view.myself.primary.id == moving.target.id
 
 

@@ -31,6 +31,11 @@ CHANGES = [
 ]
 
 
+@pytest.fixture
+def pair():
+    return Pair()
+
+
 @pytest.mark.parametrize(
     ("kind", "never_sent"),
     [
@@ -82,8 +87,7 @@ def test_keys_arrive_while_they_change_between_all_steps_of_the_snapshot(kind, n
         assert [b"INCR", b"{b}count"] in commands, "a change that the target can repeat goes as a command"
 
 
-def test_a_migration_ends_although_each_request_is_slow_and_followed_by_writes():
-    pair = Pair()
+def test_a_migration_ends_although_each_request_is_slow_and_followed_by_writes(pair):
     relay = pair.stop_at("copying")
     pair.write("CONFIG SET slot-migration-max-failover-repl-bytes 0")
     for _ in range(slot_senders.MAX_CATCH_UPS + 1):
@@ -119,8 +123,7 @@ def test_slots_move_to_a_valkey_that_refuses_a_library():
     assert "refused a library of functions: ERR no Lua" in pair.source.logged()
 
 
-def test_both_nodes_report_a_migration_with_its_times():
-    pair = Pair()
+def test_both_nodes_report_a_migration_with_its_times(pair):
     began_ms = pair.source.server.wall_ms()
     relay = pair.stop_at("paused")
     pair.run(2)
@@ -137,16 +140,14 @@ def test_both_nodes_report_a_migration_with_its_times():
     assert 2000 <= status["write_pause_ms"] <= status["end_time"] - began_ms < 2200
 
 
-def test_the_reply_to_finish_tells_the_source_the_new_epoch_of_the_target():
-    pair = Pair()
+def test_the_reply_to_finish_tells_the_source_the_new_epoch_of_the_target(pair):
     pair.before(b"FINISH", lambda _: b":9\r\n")
     assert pair.order() == OK
     assert pair.ends(pair.source) == "success"
     assert pair.source.view.find(pair.target.id).config_epoch == pair.source.view.current_epoch == 9
 
 
-def test_a_node_lists_only_its_last_migrations():
-    pair = Pair()
+def test_a_node_lists_only_its_last_migrations(pair):
     pair.write("CONFIG SET cluster-slot-migration-log-max-len 2")
     for slot in range(3):
         assert pair.order(f"{slot} {slot}") == OK
@@ -154,8 +155,7 @@ def test_a_node_lists_only_its_last_migrations():
     assert [each["slot_ranges"] for each in listed(pair.source)] == ["2", "1"]
 
 
-def test_a_target_refuses_a_slot_that_it_imports_key_by_key():
-    pair = Pair()
+def test_a_target_refuses_a_slot_that_it_imports_key_by_key(pair):
     assert call(pair.target, f"CLUSTER SETSLOT 3300 IMPORTING {pair.source.id.decode()}") == OK
     assert pair.order() == OK
     assert pair.ends(pair.source) == "failed The target refused: ERR An earlier migration of these slots has not ended"
@@ -163,8 +163,7 @@ def test_a_target_refuses_a_slot_that_it_imports_key_by_key():
     pair.assert_only_with(pair.source)
 
 
-def test_a_source_refuses_a_slot_that_it_sends_key_by_key():
-    pair = Pair()
+def test_a_source_refuses_a_slot_that_it_sends_key_by_key(pair):
     pair.write(f"CLUSTER SETSLOT 3300 MIGRATING {pair.target.id.decode()}")
     assert pair.order().startswith(b"-ERR I am already migrating")
 
@@ -181,8 +180,7 @@ def task(pair: Pair, name: str) -> dict:
     return found
 
 
-def test_a_task_shows_why_it_has_failed_and_tries_again_a_second_later():
-    pair = Pair()
+def test_a_task_shows_why_it_has_failed_and_tries_again_a_second_later(pair):
     began_ms, name = pair.target.server.wall_ms(), begin_import(pair)
     broke = "The connection to the source broke"
     faults = [
@@ -212,8 +210,7 @@ def test_a_task_shows_why_it_has_failed_and_tries_again_a_second_later():
         (rb"\{[ab]\}", "accumulate-buffer"),
     ],
 )
-def test_no_slot_moves_after_a_task_is_cancelled(command, state):
-    pair = Pair()
+def test_no_slot_moves_after_a_task_is_cancelled(pair, command, state):
     name = begin_import(pair)
     relays = [pair.catch(command)] if command else []
     assert task(pair, name)["state"] == state
@@ -232,8 +229,7 @@ def test_no_slot_moves_after_a_task_is_cancelled(command, state):
         ("NODE {target}", "completed", "The source refused: ERR I am already migrating"),
     ],
 )
-def test_a_refused_task_ends_when_the_operator_takes_over_its_slot(action, state, error):
-    pair = Pair()
+def test_a_refused_task_ends_when_the_operator_takes_over_its_slot(pair, action, state, error):
     ids = {"source": pair.source.id.decode(), "target": pair.target.id.decode()}
     pair.write(f"CLUSTER SETSLOT 0 MIGRATING {ids['target']}")
     name = begin_import(pair, "0 0")
@@ -244,8 +240,7 @@ def test_a_refused_task_ends_when_the_operator_takes_over_its_slot(action, state
     assert task(pair, name)["state"] == state and task(pair, name)["last_error"].startswith(error)
 
 
-def test_a_removed_slot_cannot_be_imported_and_addslots_brings_it_back_with_its_keys():
-    pair = Pair()
+def test_a_removed_slot_cannot_be_imported_and_addslots_brings_it_back_with_its_keys(pair):
     pair.write(f"CLUSTER DELSLOTS {SLOTS[0]}")
     pair.run(2.5)
     assert call(pair.source, f"CLUSTER MIGRATION IMPORT {RANGES}") == b"-ERR slot has no owner: 3300\r\n"

@@ -102,6 +102,11 @@ class Shard:
         return self.cluster.migrations.establish(self.source.session, THEY, b"job", {2})
 
 
+@pytest.fixture
+def shard():
+    return Shard()
+
+
 def test_changes_of_a_record():
     offer = replace(OFFER, slots=0b11)
     record = SlotRecord(WE, b"history", 0b00011, 0b01100, 0b10100, (offer, RECEIPT))
@@ -119,8 +124,7 @@ def test_changes_of_a_record():
 # -- the source
 
 
-def test_the_target_hears_of_an_offer_after_its_commit_and_no_timer_ends_it():
-    shard = Shard()
+def test_the_target_hears_of_an_offer_after_its_commit_and_no_timer_ends_it(shard):
     export = shard.grant()
     shard.ask()
     assert (shard.state(), shard.told, shard.links.asked) == ("held", [], [])
@@ -140,8 +144,7 @@ def test_the_target_hears_of_an_offer_after_its_commit_and_no_timer_ends_it():
 
 
 @pytest.mark.parametrize("event", ["unconfirmed", "cancelled", "overruled", "deposed", "failover"])
-def test_the_target_never_hears_of_an_offer_that_was_not_committed(event):
-    shard = Shard()
+def test_the_target_never_hears_of_an_offer_that_was_not_committed(shard, event):
     export = shard.grant()
     {
         "unconfirmed": shard.barrier.reset,
@@ -245,8 +248,7 @@ def test_an_offer_ends_when_the_operator_has_forgotten_the_whole_shard():
         assert shard.world.held.slots == held
 
 
-def test_commands_without_keys_and_transactions_wait_for_an_offer():
-    shard = Shard()
+def test_commands_without_keys_and_transactions_wait_for_an_offer(shard):
     queued, counting = shard.node.server.connect(), shard.node.server.connect()
     queued.call(b"MULTI")
     queued.call(b"DEL", KEY.encode())
@@ -259,8 +261,7 @@ def test_commands_without_keys_and_transactions_wait_for_an_offer():
     assert (queued.received()[:6], counting.received()) == (b"-MOVED", b":0\r\n")
 
 
-def test_migrate_setslot_and_ask_wait_for_commits():
-    shard = Shard()
+def test_migrate_setslot_and_ask_wait_for_commits(shard):
     admission = shard.node.engine.admission
     admission.rules[GATE_SYNC] = shard.barrier
     admission.gates |= GATE_SYNC
@@ -284,8 +285,7 @@ class UnwrittenLog(LogBuffer):
         """The test releases it."""
 
 
-def test_without_a_group_an_offer_waits_for_the_log():
-    shard = Shard()
+def test_without_a_group_an_offer_waits_for_the_log(shard):
     engine, log = shard.node.engine, UnwrittenLog()
     engine.replying.reply_barrier, engine.replying.log_buffer = None, log
     engine.delivery.log_sinks.append(log)
@@ -299,8 +299,7 @@ def test_without_a_group_an_offer_waits_for_the_log():
 
 
 @pytest.mark.parametrize("is_committed", [True, False])
-def test_the_target_claims_and_answers_after_the_commit(is_committed):
-    shard = Shard()
+def test_the_target_claims_and_answers_after_the_commit(shard, is_committed):
     job, receipt, results = shard.establish(), replace(RECEIPT, slots=0b100), []
     assert shard.world.record.copies == 0b100
     shard.node.server.advance(6)
@@ -316,8 +315,7 @@ def test_the_target_claims_and_answers_after_the_commit(is_committed):
 
 
 @pytest.mark.parametrize("event", ["inquiry", "deposed", "failover", "cut off", "flush", "source replaced", "stall"])
-def test_an_import_cannot_finish_after(event):
-    shard = Shard()
+def test_an_import_cannot_finish_after(shard, event):
     job = shard.establish()
     if event == "cut off":
         for node in shard.view.peers():
@@ -401,21 +399,18 @@ def test_a_slot_is_given_up_only_for_a_claim_that_its_record_confirms(ours, repl
     assert (shard.view.myself.config_epoch > 9) == (state == "served")
 
 
-def test_only_released_slots_with_keys_are_marked_as_kept():
-    shard = Shard()
+def test_only_released_slots_with_keys_are_marked_as_kept(shard):
     shard.ownership.release(0b10, shard.other, kept=0b11)
     assert (shard.world.record.transfers, list(shard.world._dropping), shard.state()) == ((), [1], "served")
 
 
-def test_bumpepoch_makes_the_claimed_slots_the_newest():
-    shard = Shard()
+def test_bumpepoch_makes_the_claimed_slots_the_newest(shard):
     shard.lose_on_the_bus()
     shard.call("CLUSTER", "BUMPEPOCH")
     assert shard.world.record.epochs == ((2, 0b1), (10, 0b10))
 
 
-def test_each_imported_slot_has_its_own_epoch_and_the_oldest_epochs_are_merged():
-    shard = Shard()
+def test_each_imported_slot_has_its_own_epoch_and_the_oldest_epochs_are_merged(shard):
     for slot in range(5, 25):
         shard.other.config_epoch = shard.view.current_epoch = shard.view.current_epoch + 1
         shard.cluster.orders.import_from(slot, shard.other)
@@ -439,14 +434,12 @@ def test_an_answer_decides_only_a_dispute_that_has_not_changed_since_the_questio
         assert (shard.world.record.given, shard.links.asked) == (0, [])
 
 
-def test_a_slot_that_the_record_has_never_had_is_taken_from_the_bus():
-    shard = Shard()
+def test_a_slot_that_the_record_has_never_had_is_taken_from_the_bus(shard):
     shard.view.assign(9, shard.view.myself)
     assert shard.ownership.current().owned == 1 << 9 | 0b11
 
 
-def test_slots_are_claimed_again_only_by_a_confirmed_and_unchanged_record():
-    shard = Shard()
+def test_slots_are_claimed_again_only_by_a_confirmed_and_unchanged_record(shard):
     shard.lose_on_the_bus(last=1)
     shard.inquire(NO_RECORD)
     shard.inquire(theirs())
@@ -462,8 +455,7 @@ def test_slots_are_claimed_again_only_by_a_confirmed_and_unchanged_record():
     assert shard.view.myself.slots == {0}
 
 
-def test_a_successor_corrects_its_claims_after_a_commit():
-    shard = Shard()
+def test_a_successor_corrects_its_claims_after_a_commit(shard):
     former = shard.view.find(HEIR)
     shard.view.make_primary(former)
     shard.view.assign(6, former)
@@ -483,8 +475,7 @@ def test_a_successor_corrects_its_claims_after_a_commit():
     ids=range(4),
 )
 @pytest.mark.parametrize("has_seen_promotion", [True, False])
-def test_a_primary_follows_a_successor_that_lacks_some_slots(epoch, slot, shard_id, follows, has_seen_promotion):
-    shard = Shard()
+def test_a_primary_follows_a_successor_that_lacks_some_slots(shard, epoch, slot, shard_id, follows, has_seen_promotion):
     heir = shard.view.find(HEIR)
     shard.view.make_primary(heir)
     heir.config_epoch, heir.shard_id = epoch, shard_id
@@ -506,8 +497,7 @@ def test_a_replica_forgets_the_record_if_its_new_primary_keeps_none():
     assert shard.world.stored_record() == SlotRecord()
 
 
-def test_a_replica_of_valkey_continues_its_migrations():
-    shard = Shard()
+def test_a_replica_of_valkey_continues_its_migrations(shard):
     shard.world.leave_shard()
     for slot, *words in ((0, b"MIGRATING", THEY), (2, b"IMPORTING", THEY), (3, b"IMPORTING", THEY), (3, b"STABLE")):
         shard.cluster.orders.follow_primary(slot, words)
@@ -516,8 +506,7 @@ def test_a_replica_of_valkey_continues_its_migrations():
 
 
 @pytest.mark.parametrize("shard_id", [WE, THIRD], ids=["old snapshot", "backup of another shard"])
-def test_without_a_group_nodes_conf_is_believed_at_the_start(shard_id):
-    shard = Shard()
+def test_without_a_group_nodes_conf_is_believed_at_the_start(shard, shard_id):
     shard.world.put_note(b"slots", SlotRecord(shard_id, owned=0b100, given=0b1, copies=0b1).encode())
     shard.cluster.begin()
     shard.ownership.tick()

@@ -19,9 +19,7 @@ def test_nodes_learn_of_each_other_by_gossip() -> None:
     assert [len(node.view.primaries()) for node in (first, *others)] == [3, 3, 3]
 
 
-def test_a_failed_primary_is_replaced_by_its_replica_and_returns_as_replica() -> None:
-    joined = formed(3, 1)
-    first, second, third, replica, *_ = nodes_of(joined)
+def test_a_failed_primary_is_replaced_by_its_replica_and_returns_as_replica(first, second, third, replica, joined):
     slots = first.view.myself.ranges
     first.is_down = True
     joined.run(2.6)
@@ -35,15 +33,12 @@ def test_a_failed_primary_is_replaced_by_its_replica_and_returns_as_replica() ->
     assert b"lastVoteEpoch %d" % replica.view.myself.config_epoch in second.saved[-1]
     first.is_down = False
     joined.run(3)
-    assert first.view.myself.primary is not None
     assert first.view.myself.primary.id == replica.id
     assert first.replication.primary == ("127.0.0.1", replica.port)
     assert not any(node.flags & FAIL for node in second.view.nodes.values())
 
 
-def test_a_replica_with_outdated_data_does_not_start_an_election() -> None:
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
+def test_a_replica_with_outdated_data_does_not_start_an_election(first, replica, joined):
     replica.replication.link_up = False
     replica.replication.down_since = 0
     first.is_down = True
@@ -53,9 +48,7 @@ def test_a_replica_with_outdated_data_does_not_start_an_election() -> None:
 
 
 @pytest.mark.medium
-def test_a_replica_that_never_synchronized_does_not_start_an_election() -> None:
-    joined = formed(3, 1)
-    first, second, third, replica, *_ = nodes_of(joined)
+def test_a_replica_that_never_synchronized_does_not_start_an_election(first, replica, joined):
     replica.replication.link_up = False
     replica.replication.down_since = replica.engine.time.wall_ms()
     assert replica.view.myself.primary is not None
@@ -77,7 +70,6 @@ def test_the_replica_with_the_highest_offset_wins_the_election() -> None:
     first.is_down = True
     joined.run(5)
     assert ahead.view.myself.is_primary
-    assert behind.view.myself.primary is not None
     assert behind.view.myself.primary.id == ahead.id
 
 
@@ -93,9 +85,7 @@ def test_an_isolated_primary_refuses_commands_after_the_node_timeout() -> None:
     assert first.view.is_up
 
 
-def test_cluster_failover_waits_for_the_offset_of_the_primary() -> None:
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
+def test_cluster_failover_waits_for_the_offset_of_the_primary(first, replica, joined):
     first.replication.position = 1000
     replica.replication.position = 900
     key = b"{06S}k"
@@ -126,9 +116,7 @@ def test_cluster_failover_works_directly_after_replicate() -> None:
     assert len(replica.view.myself.slots) > 5000
 
 
-def test_replicate_no_one_is_announced_at_once() -> None:
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
+def test_replicate_no_one_is_announced_at_once(first, replica, joined):
     assert replica.call("CLUSTER", "REPLICATE", "NO", "ONE") == b"+OK\r\n"
     joined.pump()
     assert f"{replica.id.decode()} 127.0.0.1:{replica.port}@{replica.port + 10000} master" in str(
@@ -136,9 +124,7 @@ def test_replicate_no_one_is_announced_at_once() -> None:
     )
 
 
-def test_cluster_failover_ends_at_its_timeout() -> None:
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
+def test_cluster_failover_ends_at_its_timeout(first, replica, joined):
     first.replication.position = 1000
     replica.call("CLUSTER", "FAILOVER")
     joined.run(6)
@@ -147,9 +133,7 @@ def test_cluster_failover_ends_at_its_timeout() -> None:
     assert not first.engine.pause.is_on()
 
 
-def test_failover_force_works_without_the_primary() -> None:
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
+def test_failover_force_works_without_the_primary(first, replica, joined):
     first.is_down = True
     joined.run(0.2)
     assert replica.call("CLUSTER", "FAILOVER", "FORCE") == b"+OK\r\n"
@@ -157,10 +141,8 @@ def test_failover_force_works_without_the_primary() -> None:
     assert replica.view.myself.is_primary
 
 
-def test_a_delayed_frame_does_not_undo_a_takeover() -> None:
+def test_a_delayed_frame_does_not_undo_a_takeover(second, replica, joined):
     """Frames of two links can arrive in another order: the older one still calls its sender a replica."""
-    joined = formed(3, 1)
-    _, second, _, replica, *_ = nodes_of(joined)
     older = Ping(replica.participant.header(), PingKind.PING, [])
     assert replica.call("CLUSTER", "FAILOVER", "TAKEOVER") == b"+OK\r\n"
     joined.pump()
@@ -190,9 +172,7 @@ def test_an_invalid_hostname_is_not_stored() -> None:
     load(ClusterView(second.world, second.id), second.saved[-1])
 
 
-def test_failover_takeover_needs_no_votes() -> None:
-    joined = formed(3, 1)
-    first, second, third, replica, *_ = nodes_of(joined)
+def test_failover_takeover_needs_no_votes(first, second, third, replica, joined):
     for node in (first, second, third):
         node.is_down = True
     assert replica.call("CLUSTER", "FAILOVER", "TAKEOVER") == b"+OK\r\n"
@@ -205,10 +185,8 @@ def test_failover_takeover_needs_no_votes() -> None:
 
 
 @pytest.mark.medium
-def test_a_replica_that_has_restarted_takes_over_with_a_higher_epoch_than_its_primary() -> None:
+def test_a_replica_that_has_restarted_takes_over_with_a_higher_epoch_than_its_primary(first, replica, joined):
     """nodes.conf gives a replica the epoch of its primary.  With an equal one, the old primary could win again."""
-    joined = formed(3, 1)
-    first, _, _, replica, *_ = nodes_of(joined)
     assert first.call("CLUSTER", "BUMPEPOCH").startswith(b"+BUMPED")
     joined.run(4)
     replica.participant.save_now()
@@ -237,9 +215,7 @@ def test_a_spare_replica_moves_to_a_primary_without_replicas() -> None:
     assert "Migrating to orphaned primary" in "".join(node.logged() for node in nodes)
 
 
-def test_a_vote_is_sent_only_after_it_was_saved() -> None:
-    joined = formed(3, 1)
-    first, second, third, replica, *_ = nodes_of(joined)
+def test_a_vote_is_sent_only_after_it_was_saved(first, second, third, replica, joined):
     second.disk_fails = third.disk_fails = True
     first.is_down = True
     joined.run(6)

@@ -12,7 +12,7 @@ from miniredis.cluster.protocol.nodes_file import BadNodesFile, load, own_id, re
 from miniredis.cluster.protocol.view import ClusterView
 from persistence.power.power_disk import PowerDisk
 
-from cluster.harness import MemoryCluster, MemoryNode, formed, nodes_of, quick_config
+from cluster.harness import MemoryCluster, MemoryNode, nodes_of, quick_config
 
 THIRD = b"61b29ce2b50323369033547d8c8c5b3653d4f66a"
 #: Written by redis-server 7.0.
@@ -30,8 +30,7 @@ def restarted(node: MemoryNode) -> MemoryNode:
     return MemoryCluster().add(quick_config(), node.saved[-1])
 
 
-def test_a_restarted_node_has_its_saved_state() -> None:
-    joined = formed(3, 1)
+def test_a_restarted_node_has_its_saved_state(joined):
     node, *others = nodes_of(joined)
     other = others[0].id
     node.call("CLUSTER", "SETSLOT", 7, "MIGRATING", other)
@@ -48,8 +47,7 @@ def test_a_restarted_node_has_its_saved_state() -> None:
     again.view._check()
 
 
-def test_a_restarted_replica_follows_its_primary() -> None:
-    joined = formed(3, 1)
+def test_a_restarted_replica_follows_its_primary(joined):
     primary, _, _, replica, *_ = nodes_of(joined)
     again = restarted(replica)
     assert again.view.myself.is_replica

@@ -32,8 +32,7 @@ def test_the_log_is_not_closed_before_its_queued_sync(begin):
 def test_a_failed_snapshot_refuses_writes_only_while_save_points_apply(begin):
     server = begin(disk=(disk := FaultyDisk()), save="60 1", forkless_policy="prefer-forkless")
     disk.fails = lambda number, name: name == "rename"
-    server.client().run("BGSAVE")
-    server.wait_for_child()
+    server.finish("BGSAVE")
     assert server.client().run("SET a 1").startswith(b"-MISCONF")
     server.client().run("CONFIG SET hot-memory 1mb")
     server.poll()

@@ -23,8 +23,7 @@ module = Module("terse", version=1, groups=[group])
 
 
 def run(server, lines):
-    client = server.client()
-    return [client.run(line) for line in lines.split("; ")][-1]
+    return server.client().run_all(*lines.split("; "))
 
 
 @pytest.mark.parametrize(

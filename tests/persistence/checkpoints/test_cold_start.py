@@ -108,6 +108,11 @@ def damage_large(server):
     return path
 
 
+@pytest.fixture
+def server(begin):
+    return filled(begin)
+
+
 @pytest.mark.medium
 @pytest.mark.parametrize("seed", [1, 2])
 def test_replies_and_files_are_those_of_a_fully_loaded_server(begin, seed):
@@ -172,8 +177,7 @@ def test_reading_is_no_change_and_has_no_event(begin):
 @pytest.mark.medium
 @pytest.mark.parametrize("form", ["auto", "redis-8", "valkey-9"])
 @pytest.mark.parametrize("command", ["SAVE", "BGSAVE"])
-def test_a_snapshot_in_any_version_has_all_keys(begin, form, command):
-    server = filled(begin)
+def test_a_snapshot_in_any_version_has_all_keys(server, begin, form, command):
     run(server.client(), "HPEXPIRE h1 100000 FIELDS 1 f")
     server.checkpoint()
     expected = server.digest()
@@ -190,8 +194,7 @@ def test_maxmemory_counts_the_values_on_disk(begin):
 
 @pytest.mark.medium
 @pytest.mark.parametrize("checkpoints", ["yes", "no"])
-def test_indexes_labels_and_expiring_fields_need_no_other_value(begin, checkpoints):
-    server = filled(begin)
+def test_indexes_labels_and_expiring_fields_need_no_other_value(server, begin, checkpoints):
     run(
         server.client(), "FT.CREATE i PREFIX 1 h SCHEMA f NUMERIC; TS.ADD ts 1 1 LABELS a b; HSETEX v EX 5 FIELDS 1 f v"
     )
@@ -205,8 +208,7 @@ def test_indexes_labels_and_expiring_fields_need_no_other_value(begin, checkpoin
 
 
 @pytest.mark.medium
-def test_a_torn_or_damaged_key_list_only_costs_time(begin):
-    server = filled(begin)
+def test_a_torn_or_damaged_key_list_only_costs_time(server, begin):
     expected = server.digest()
     path = max(server.folder.glob("appendonlydir/*.keys"), key=lambda each: each.stat().st_size)
     whole = path.read_bytes()
@@ -220,8 +222,7 @@ def test_a_torn_or_damaged_key_list_only_costs_time(begin):
 
 
 @pytest.mark.medium
-def test_a_damaged_value_is_an_error_for_its_key_and_is_never_saved(begin):
-    server = filled(begin)
+def test_a_damaged_value_is_an_error_for_its_key_and_is_never_saved(server, begin):
     assert server.persistence.snapshots.save()
     snapshot, path = (server.folder / "dump.rdb").read_bytes(), damage_large(server)
     with pytest.raises(LoadError, match="With aof-checkpoints yes the server starts"):
@@ -243,8 +244,7 @@ def test_a_damaged_value_is_an_error_for_its_key_and_is_never_saved(begin):
     assert begin(aof_checkpoints="no").digest() == server.digest()
 
 
-def test_a_value_in_memory_replaces_its_damaged_record(begin):
-    server = filled(begin)
+def test_a_value_in_memory_replaces_its_damaged_record(server, begin):
     damage_large(server)
     assert [server.persistence.snapshots.save() for _ in range(2)] == [False, True]
     server.checkpoint()
@@ -252,8 +252,7 @@ def test_a_value_in_memory_replaces_its_damaged_record(begin):
 
 
 @pytest.mark.medium
-def test_damage_that_the_log_meets_refuses_the_start(begin):
-    server = filled(begin)
+def test_damage_that_the_log_meets_refuses_the_start(server, begin):
     run(server.client(), "APPEND large x; SET s1 new")
     damage_large(server)
     with pytest.raises(LoadError, match="its checksum is wrong. With aof-checksum no"):
@@ -263,8 +262,7 @@ def test_damage_that_the_log_meets_refuses_the_start(begin):
 
 @pytest.mark.medium
 @pytest.mark.parametrize("kills", [False, True])
-def test_a_kill_or_a_full_disk_while_a_key_list_is_written_loses_nothing(begin, kills):
-    server = filled(begin)
+def test_a_kill_or_a_full_disk_while_a_key_list_is_written_loses_nothing(server, begin, kills):
     expected = server.digest()
     for step in range(1, 5):
         for path in server.folder.glob("appendonlydir/*.keys"):
@@ -310,8 +308,7 @@ def test_a_write_finds_the_keys_that_it_does_not_declare(begin, before, change, 
 
 
 @pytest.mark.medium
-def test_with_hot_memory_damage_that_the_log_meets_stays_with_its_key(begin):
-    server = filled(begin)
+def test_with_hot_memory_damage_that_the_log_meets_stays_with_its_key(server, begin):
     run(server.client(), "APPEND large x; SET s1 new")
     damage_large(server)
     client = begin("copy", hot_memory="1mb").client()

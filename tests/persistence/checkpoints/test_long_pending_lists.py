@@ -4,6 +4,7 @@ import errno
 import os
 import tracemalloc
 import zlib
+from unittest.mock import Mock
 
 import pytest
 
@@ -82,10 +83,7 @@ def test_damage_anywhere_in_the_list_is_an_error(begin, server, part):
 
 
 def test_a_checkpoint_that_fails_within_the_list_loses_nothing(begin, server):
-    def fail(descriptor):
-        raise OSError(errno.EIO, "Input/output error")
-
-    server.disk.sync = fail
+    server.disk.sync = Mock(side_effect=OSError(errno.EIO, "Input/output error"))
     server.persistence.checkpoints.spill(server.engine.keyspace)
     assert server.said("Values cannot be moved to disk")
     del server.disk.sync

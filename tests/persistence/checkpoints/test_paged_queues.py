@@ -3,6 +3,7 @@
 import errno
 import re
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 
@@ -235,12 +236,9 @@ def test_a_repair_loses_only_the_damaged_pages_and_keeps_all_positions(begin, tm
 
 
 def test_a_failed_checkpoint_keeps_the_sealed_blocks(begin, tmp_path):
-    def fail(descriptor):
-        raise OSError(errno.EIO, "Input/output error")
-
     client = (server := fill(begin(disk=(disk := SmallDisk(tmp_path)), **LIMIT), ["list"])).client()
     client.call(b"RPUSH", b"list", *map(item, range(100)))
-    disk.sync = fail
+    disk.sync = Mock(side_effect=OSError(errno.EIO, "Input/output error"))
     server.persistence.checkpoints.spill(server.engine.keyspace)
     assert server.said("Values cannot be moved to disk")
     del disk.sync
@@ -318,8 +316,7 @@ def test_a_read_after_the_end_of_a_stream_fetches_no_page(begin):
 
 def test_a_trim_of_acknowledged_entries_drops_an_empty_block_on_disk(begin):
     client = (server := fill(begin(**LIMIT), ["stream"])).client()
-    for line in ("XDEL stream 1-1", "XTRIM stream MINID 1-1", "XGROUP SETID stream group $"):
-        client.run(line)
+    client.run_all("XDEL stream 1-1", "XTRIM stream MINID 1-1", "XGROUP SETID stream group $")
     server.checkpoint()
     client = begin(**LIMIT).client()
     assert client.run(f"XTRIM stream MAXLEN {ITEMS - 4} ACKED") == b":2\r\n"

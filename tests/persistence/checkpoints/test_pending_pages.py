@@ -3,6 +3,7 @@
 import errno
 import tracemalloc
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 
@@ -199,12 +200,9 @@ def test_a_repair_drops_only_the_damaged_page(begin, damaged):
 
 
 def test_a_failed_checkpoint_and_lost_key_lists_lose_nothing(begin, tmp_path):
-    def fail(descriptor):
-        raise OSError(errno.EIO, "Input/output error")
-
     server = filled(begin(disk=SmallDisk(tmp_path), **LIMIT))
     run(server, "XAUTOCLAIM k g other 0 20 COUNT 30")
-    server.disk.sync = fail
+    server.disk.sync = Mock(side_effect=OSError(errno.EIO, "Input/output error"))
     server.persistence.checkpoints.spill(server.engine.keyspace)
     assert server.said("Values cannot be moved to disk")
     del server.disk.sync

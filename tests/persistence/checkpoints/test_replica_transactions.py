@@ -42,8 +42,7 @@ def test_log_gets_a_torn_transaction_only_after_an_order_to_accept_it(begin, is_
     receive(as_replica(server), HALF)
     if is_accepted:
         run(server, "CONFIG SET replica-ignore-command-errors yes")
-    server.poll(2)
-    server.wait_for_child()
+    server.poll_and_wait(2)
     assert server.persistence.stop(save=None)
     assert run(begin("copy"), "GET ann") == (b"$2\r\n70\r\n" if is_accepted else HUNDRED)
 

@@ -19,8 +19,7 @@ def keys(server):
 
 def settle(server):
     for _ in range(5):
-        server.poll()
-        server.wait_for_child()
+        server.poll_and_wait()
         keys(server)
 
 

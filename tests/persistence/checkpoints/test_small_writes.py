@@ -2,6 +2,7 @@
 
 import json
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 
@@ -228,13 +229,10 @@ def test_passes_over_many_large_values_pin_only_a_few(begin):
 
 @pytest.mark.medium
 def test_pinned_values_leave_when_another_finds_no_memory(begin, monkeypatch):
-    def fail(*place):
-        raise MemoryError
-
     client = (server := large_hashes(begin, 2)).client()
     client.run("HLEN h0")
     with monkeypatch.context() as patch:
-        patch.setattr(server.disk, "read_at", fail)
+        patch.setattr(server.disk, "read_at", Mock(side_effect=MemoryError))
         assert client.run("HLEN h1").startswith(b"-OOM")
     server.poll()
     server.poll()

@@ -23,7 +23,7 @@ def figure(server, name):
     return int(server.client().run("INFO persistence").split(b"\n%b:" % name.encode())[1].split()[0])
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 @pytest.mark.parametrize("limit", [{"hot_memory": "1mb"}, {"maxdisk": "8mb"}, {}])
 def test_the_files_stay_while_automatic_rewrites_are_off(begin, tmp_path, limit):
     server = begin(auto_aof_rewrite_min_size="1mb", **limit)
@@ -80,6 +80,7 @@ def test_a_cancelled_checkpoint_is_no_failure(begin):
     assert not server.persistence.checkpoints.failure and not figure(server, "aof_rewrites_consecutive_failures")
 
 
+@pytest.mark.medium
 def test_a_snapshot_that_is_not_kept_current_is_warned_of(begin):
     warning = "dump.rdb is not kept current"
     assert not begin(hot_memory="1mb").said(warning)
@@ -96,8 +97,7 @@ def test_a_snapshot_that_is_not_kept_current_is_warned_of(begin):
 @pytest.mark.parametrize("fault", ["unlogged change", "deleted file"])
 def test_an_incomplete_backup_cannot_be_sealed(begin, fault):
     server = begin(appendonly="no", forkless_policy="prefer-forkless")
-    server.client().run("BACKUP START")
-    server.wait_for_child()
+    server.finish("BACKUP START")
     if fault == "deleted file":
         next(server.folder.glob("*/*.incr.aof")).unlink()
     else:

@@ -11,6 +11,17 @@ from replication.synchronous.machines import Client, Files, Server, formed, is_s
 UNKNOWN = b"-" + UNCONFIRMED + b"\r\n"
 
 
+def heal(world):
+    world.cut = set()
+    world.run(0.1)
+
+
+@pytest.fixture
+def primary(world):
+    """It has one replica."""
+    return formed(world, 2)[0]
+
+
 def test_it_is_off_by_default(world):
     server = world.add(7001).start()
     assert server.engine.replying.reply_barrier is None
@@ -28,8 +39,7 @@ def test_a_write_is_answered_when_enough_replicas_have_it(world):
     assert first.engine.keyspace.total_keys() == 1
     assert client.received() == b""
     assert primary.info("sync_waiting_clients") == "1"
-    world.cut = set()
-    world.run(0.1)
+    heal(world)
     assert client.received() == b"+OK\r\n"
 
 
@@ -48,21 +58,18 @@ def test_a_write_is_answered_when_enough_replicas_have_it(world):
         ["MULTI", "FUNCTION DUMP", "EXEC"],
     ],
 )
-def test_no_command_reveals_an_unconfirmed_write(world, commands: list[str]):
-    primary, _ = formed(world, 2)
+def test_no_command_reveals_an_unconfirmed_write(world, primary, commands):
     isolate(world, primary)
     Client(primary).send("SET k v")
     reader = Client(primary)
     reader.send(*commands)
     world.run(1)
     assert reader.received() == b""
-    world.cut = set()
-    world.run(0.1)
+    heal(world)
     assert reader.received() != b""
 
 
-def test_a_failed_watch_does_not_reveal_an_unconfirmed_write(world):
-    primary, _ = formed(world, 2)
+def test_a_failed_watch_does_not_reveal_an_unconfirmed_write(world, primary):
     reader = Client(primary)
     reader.send("WATCH k", "MULTI")
     world.run(0.1)
@@ -72,8 +79,7 @@ def test_a_failed_watch_does_not_reveal_an_unconfirmed_write(world):
     reader.send("EXEC")
     world.run(1)
     assert b"*-1" not in reader.received()
-    world.cut = set()
-    world.run(0.1)
+    heal(world)
     assert b"*-1" in reader.received()
 
 
@@ -82,8 +88,7 @@ def test_a_failed_watch_does_not_reveal_an_unconfirmed_write(world):
     [["BLPOP k 0"], ["SUBSCRIBE __keyspace@0__:k"], ["HELLO 3", "CLIENT TRACKING ON", "LLEN k"]],
     ids=["blocked", "subscribed", "tracking"],
 )
-def test_waiting_clients_learn_of_a_write_only_after_its_commit(world, commands: list[str]):
-    primary, _ = formed(world, 2)
+def test_waiting_clients_learn_of_a_write_only_after_its_commit(world, primary, commands):
     primary.call("CONFIG", "SET", "notify-keyspace-events", "KA")
     listener = Client(primary)
     listener.send(*commands)
@@ -93,8 +98,7 @@ def test_waiting_clients_learn_of_a_write_only_after_its_commit(world, commands:
     Client(primary).send("RPUSH k v")
     world.run(1)
     assert listener.received() == b""
-    world.cut = set()
-    world.run(0.1)
+    heal(world)
     assert listener.received() != b""
 
 
@@ -110,13 +114,11 @@ def test_a_message_pushed_behind_held_output_waits_for_its_own_commit(world):
     primary.replication.primary.acknowledge(primary.replication.primary.replicas[0], offset, -1)
     world.run(0.1)
     assert listener.received().endswith(b"first\r\n")
-    world.cut = set()
-    world.run(0.1)
+    heal(world)
     assert listener.received().endswith(b"second\r\n")
 
 
-def test_a_subscriber_cannot_free_its_messages_by_unsubscribing(world):
-    primary, _ = formed(world, 2)
+def test_a_subscriber_cannot_free_its_messages_by_unsubscribing(world, primary):
     listener = Client(primary)
     listener.call("SUBSCRIBE news")
     isolate(world, primary)
@@ -126,8 +128,7 @@ def test_a_subscriber_cannot_free_its_messages_by_unsubscribing(world):
     assert listener.received() == b""
 
 
-def test_an_expired_key_is_reported_missing_only_after_its_deletion_is_committed(world):
-    primary, _ = formed(world, 2)
+def test_an_expired_key_is_reported_missing_only_after_its_deletion_is_committed(world, primary):
     client = Client(primary)
     client.call("SET k v PX 500")
     isolate(world, primary)
@@ -148,16 +149,14 @@ def test_a_primary_that_is_cut_off_answers_no_read(world):
     assert client.call("SET k w").startswith(b"-NOREPLICAS")
 
 
-def test_reads_need_no_round_if_every_commit_needs_every_server(world):
-    primary, _ = formed(world, 2)
+def test_reads_need_no_round_if_every_commit_needs_every_server(world, primary):
     client = Client(primary)
     client.call("SET k v")
     world.run(0.1)
     assert client.send("GET k") == b"$1\r\nv\r\n"
 
 
-def test_administration_and_sentinels_do_not_wait(world):
-    primary, _ = formed(world, 2)
+def test_administration_and_sentinels_do_not_wait(world, primary):
     sentinel = Client(primary)
     sentinel.call("SUBSCRIBE __sentinel__:hello")
     isolate(world, primary)
@@ -223,8 +222,7 @@ def test_clients_that_leave_while_they_wait_are_forgotten(world):
         assert primary.info("sync_waiting_clients") == "0"
 
 
-def test_one_round_serves_many_clients(world):
-    primary, _ = formed(world, 2)
+def test_one_round_serves_many_clients(world, primary):
     world.run(0.1)
     begun = primary.replication.offset()
     clients = [Client(primary) for _ in range(50)]
@@ -279,8 +277,7 @@ def test_a_replica_reveals_a_write_only_after_its_commit(world):
     reader.send("GET k")
     world.run(1)
     assert reader.received() == b""
-    world.cut = set()
-    world.run(0.1)
+    heal(world)
     assert reader.received() == b"$1\r\nv\r\n"
     assert reader.send("GET k") == b"$1\r\nv\r\n"
 
@@ -368,8 +365,7 @@ def test_a_write_is_not_answered_while_the_primary_cannot_save_its_state(world):
     assert Client(primary).call("SET k v").startswith(b"-UNCONFIRMED")
 
 
-def test_a_higher_number_of_replicas_holds_for_the_next_write(world):
-    primary, _ = formed(world, 2)
+def test_a_higher_number_of_replicas_holds_for_the_next_write(primary):
     primary.call("CONFIG", "SET", "min-sync-replicas", 2)
     assert Client(primary).call("SET k v").startswith((b"-UNCONFIRMED", b"-NOREPLICAS"))
 

@@ -15,10 +15,10 @@ from replication.synchronous.simulation import Simulation, run_seed, simulate
 @pytest.mark.parametrize(
     ("elector", "seeds"),
     [
-        (Operator, range(4)),
-        pytest.param(Operator, range(4, 40), marks=pytest.mark.nightly),
-        pytest.param(Sentinels, range(8), marks=pytest.mark.slow),
-        pytest.param(ClusterNodes, range(8), marks=pytest.mark.slow),
+        (Operator, range(2)),
+        pytest.param(Operator, range(2, 40), marks=pytest.mark.nightly),
+        *(pytest.param(each, range(3), marks=pytest.mark.slow) for each in (Sentinels, ClusterNodes)),
+        *(pytest.param(each, range(3, 8), marks=pytest.mark.nightly) for each in (Sentinels, ClusterNodes)),
     ],
 )
 def test_histories_are_linearizable(elector: type[Elector], seeds: range, count: Callable[[str, int], None]):
