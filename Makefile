@@ -220,7 +220,7 @@ nightly-platforms: nightly-tools
 	@$(MAKE) -k windows types-macos latest-compiled arm64 image
 
 nightly-marked: nightly-tools
-	@$(MAKE) -k extended compiled processes alone NIGHTLY=1
+	@$(MAKE) -k extended compiled processes alone sanitize NIGHTLY=1
 
 nightly-simulations: nightly-tools
 	@$(MAKE) simulations NIGHTLY=1
@@ -252,7 +252,7 @@ build/dist/installed: $(TEST_VENV)/installed $(SOURCES)
 	@touch $@
 
 ### sanitize: the tests of the C code and the fuzz targets with ASan and UBSan; fails if a C function is never called
-sanitize: $(CLIENT_METHODS) $(TEST_VENV)/complete
+sanitize: $(CLIENT_METHODS) $(TEST_VENV)/complete build/compiled/installed
 	@MAKEFLAGS= PYTHONPATH=. $(PY) tests/sanitize.py --no-skips -q $(ARGS)
 
 ### sanitize-whole: the whole compiled build with both sanitizers and leak detection

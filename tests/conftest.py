@@ -46,7 +46,7 @@ MANY_OBJECTS = 500_000
 #: Most engines of tests are garbage when the collector first sees them.  Each module begins with a full collection.
 GC_THRESHOLDS = (30_000, 10, 200)
 #: These test the installed package, or what the server of a folder inherits from its application.
-SPAWNING = ("tests/system/", "tests/embedded/test_processes.py", "tests/embedded/test_surroundings.py")
+SPAWNING = ("tests/system/", "tests/embedded/test_surroundings.py")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

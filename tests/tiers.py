@@ -46,6 +46,10 @@ LONG_ONES_COMPILED = (
     *(f"persistence/test_{name}.py" for name in ("crash_steps", "damage", "every_type", "faults")),
     *("released/test_released_files.py", "released/test_released_folders.py", "client/test_replies.py"),
     *("replication/test_simulation.py", "replication/synchronous/test_histories.py"),
+    *(f"persistence/checkpoints/test_{name}.py" for name in ("paged_queues", "room", "small_writes", "whole_backups")),
+    *("persistence/power/", "persistence/test_append_only.py", "persistence/test_folder_states.py"),
+    *(f"replication/test_{name}.py" for name in ("rare_cases", "retry_delays", "roles")),
+    *("cluster/migration/test_long_queues.py", "app/test_backup_program.py", "server/test_client_habits.py"),
 )
 #: The comparisons with real servers find most on the compiled build, and other tests cover their lines.
 ONLY_COMPILED = ("oracle/",)
