@@ -155,7 +155,7 @@ class Account:
         for backing in self._shared.backings:
             if not backing.is_abandoned:
                 total += int(backing.changed_bytes) - backing.deleted_bytes
-        return min(max(total, 0), self._to_write())
+        return max(min(total, self._to_write() - self._surplus), 0)
 
     def on_disk(self) -> int:
         total = self._outdated()

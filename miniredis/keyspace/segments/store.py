@@ -205,7 +205,7 @@ class SegmentStore(Backings):
         return sum([paged.clean_bytes for paged in found if paged is not None and paged.commands is None])
 
     def unrecorded_bytes(self) -> int:
-        """The growth that counts for maxdisk.  It is capped, because the values may compress."""
+        """The growth that INFO shows.  It is capped, because the values may compress."""
         return min(self.account.growth(), max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES))
 
     def pressure(self) -> int:

@@ -256,7 +256,7 @@ class Room(RoomPolicy):
 
     def _unknown_excess(self) -> int:
         """The bytes of the changes that lie beyond maxdisk if they do not compress."""
-        unknown = self._store.unrecorded_bytes()
+        unknown = self._store.account.growth()
         return min(self._store.account.on_disk() + unknown - self._store.disk_limit, unknown)
 
     def _is_unsure(self) -> bool:
@@ -319,7 +319,8 @@ class Room(RoomPolicy):
     def _working_bytes(self) -> int:
         """The disk space that the next checkpoint and a merge need before they free any."""
         store = self._store
-        return max(store.account.dirty, store.largest.weight(even_if_cold=True)) + self._merge_bytes + MIN_BYTES
+        in_memory = max(store.account.dirty, store.largest.weight(even_if_cold=True))
+        return min(in_memory, store.account.data()) + self._merge_bytes + MIN_BYTES
 
     def is_disk_short(self) -> bool:
         return self._store.unsaved_limit > 0 and self.disk_shortage() > 0

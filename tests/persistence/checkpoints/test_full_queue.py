@@ -555,6 +555,21 @@ def test_a_burst_of_values_that_compress_is_refused_only_at_the_limit(begin, com
     assert limit < figure(server, "disk_data_bytes") < limit + len(VALUE) + 2000 and number > 60
 
 
+@pytest.mark.parametrize(
+    ("limit", "jobs"), [(8 * MB, [VALUE]), (MB, [VALUE[:900] + bytes(6000)] * 4)], ids=["random", "compressible"]
+)
+def test_one_list_without_hot_memory_stops_at_maxdisk_and_its_pops_free_room(begin, limit, jobs):
+    name_workers(server := begin(maxdisk=str(limit)))
+    client, push = server.client(), [[b"RPUSH", b"jobs", *jobs]]
+    while b"OOM" not in send(server, client, push):
+        pass
+    server.checkpoint()
+    server.poll()
+    assert limit < figure(server, "disk_data_bytes") < limit * 1.02
+    assert (server.folder / "appendonlydir/appendonly.aof.reserve").stat().st_size < 2.5 * limit
+    assert b"OOM" not in send(server, client, [[b"LPOP", b"jobs", b"30"], *push])[-99:]
+
+
 def test_a_write_that_waits_for_the_size_of_the_data_learns_that_checkpoints_fail(begin, tmp_path):
     client = (server := begin(disk=(disk := SmallDisk(tmp_path)), maxdisk="100kb", **PLAIN)).client()
     assert client.call(b"MSET", *[word for number in range(6) for word in (b"%d" % number, VALUE)]) == OK
