@@ -48,7 +48,7 @@ class Cooling(Rule):
         self.store = SegmentStore(engine.keyspace)
         self.store.limit = self.store.unsaved_limit = 1 << 50
         self.store.paged_bytes = PAGED_BYTES
-        self.gate = DiskGate(engine, self.store, bool, bool)
+        self.gate = DiskGate(engine, self.store, bool, bool, bool)
 
     def apply(self, session, command, argv):
         if self.engine.timer.may_sample:

@@ -35,6 +35,7 @@ FEATURES = {
     "defects": 0.3,
     "small-disk": 0,
     "client-limits": 0,
+    "guess": 0,
 }
 #: The memory of clients, scripts and empty indexes.
 IDLE_BYTES = 60_000
