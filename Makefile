@@ -53,7 +53,7 @@ install = $(TEST_VENV)/bin/uv pip install --python $(1) -c $(PIP_CONSTRAINT) $(2
 # Without this, each call of make tries its built-in rules on every source file.
 .SUFFIXES:
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets counts
-.PHONY: clients serial waiting sanitizing computing nightly
+.PHONY: marks clients serial waiting sanitizing computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs pages dist news newest lowest latest-python pins clean
 .PHONY: latest-compiled arm64 image mutants plants on-disk simulate help help-all format-c
 .PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
@@ -181,15 +181,14 @@ system: build/dist/installed $(TEST_VENV)/system
 
 ## thorough: the tests of CI that `make test` leaves out
 thorough:
-	@$(MAKE) -j 2 build/compiled/installed $(TEST_VENV)/system types-windows
-	@$(MAKE) -j 2 simulations serial
+	@$(MAKE) -j 3 serial simulations
 
 clients:
 	@$(MAKE) processes
 	@$(MAKE) alone
 
 # Slow tests that run compiled too are interpreted only in `make nightly`, for its coverage.
-serial:
+serial: build/compiled/installed $(TEST_VENV)/system
 	@$(MAKE) extended ARGS='--without-tier compiled $(ARGS)'
 	@$(MAKE) -j 2 waiting sanitizing
 
@@ -202,6 +201,7 @@ sanitizing:
 	@nice -n 10 $(MAKE) sanitize
 
 computing:
+	@nice -n 10 $(MAKE) types-windows
 	@nice -n 10 $(MAKE) compiled
 
 ### nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
@@ -231,8 +231,12 @@ simulate: $(CLIENT_METHODS) $(if $(COMPILED),build/compiled/installed)
 	$(PY) -P -m simulation $(SEEDS) --profile $(PROFILE) --workers $(WORKERS) $(ARGS)
 
 # These only compute.  With a lower priority than that of `computing`, they would be left over at the end, on one core.
-simulations: build/dist/installed
+simulations: build/dist/installed marks
 	@MAKEFLAGS= nice -n 10 $(call tier,simulations $(if $(NIGHTLY),$(PARALLEL)))
+
+# These seeds need no wheel, so they use the core that its build leaves idle.
+marks: $(CLIENT_METHODS) $(TEST_VENV)/complete
+	@MAKEFLAGS= nice -n 10 $(call tier,marks)
 
 processes: build/dist/installed $(TEST_VENV)/system
 	@MAKEFLAGS= $(call tier,processes -n $(WORKERS) --dist loadfile)

@@ -118,7 +118,7 @@ def test_tests_are_sorted_by_folder_fixture_and_marker(tmp_path: Path) -> None:
         "oracle/test_a": {"extended": {"interpreted"}, "compiled": compiled},
         "modules/test_a": {"quick": quick, "extended": NAMES - quick - {"slow"}, "compiled": compiled},
         "system/test_a": {"processes": NAMES - {"alone"}, "alone": {"alone"}},
-        "system/test_simulations": {"simulations": NAMES},
+        "system/test_simulations": {"marks": {"interpreted"}, "simulations": compiled},
     }
     shown = subprocess.check_output([*command, "--tier=extended", "--without-tier=compiled"], cwd=tmp_path, text=True)
     assert "tests/app/test_a.py::test_slow" in shown and "tests/resp/" not in shown

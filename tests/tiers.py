@@ -24,7 +24,7 @@ from types import CodeType, FunctionType
 import pytest
 
 TESTS = Path(__file__).resolve().parent
-SYSTEM_TIERS = ("simulations", "processes", "alone")
+SYSTEM_TIERS = ("marks", "simulations", "processes", "alone")
 TIERS = ("quick", "extended", "compiled", *SYSTEM_TIERS)
 MARKERS = {
     "alone": "has a deadline or measures a stall, so only work of low priority runs beside it",
@@ -114,7 +114,7 @@ def tiers_of(item: pytest.Function) -> list[str]:
     """One tier, and "compiled" for a test that runs in both forms."""
     place = place_of(item)
     if place.startswith("system/test_simulations.py"):
-        return ["simulations"]
+        return ["marks" if item.get_closest_marker("interpreted") else "simulations"]
     if place.startswith("system/"):
         return ["alone" if item.get_closest_marker("alone") else "processes"]
     is_slow = item.get_closest_marker("slow") or item.get_closest_marker("nightly")

@@ -41,8 +41,8 @@ pytestmark = pytest.mark.timeout(3000)  # all other tests go first
 
 def simulate(seeds: str, profile: str, *options: str, is_compiled: bool = True) -> subprocess.CompletedProcess:
     """This Python runs them with the installed package, as simulated clients read replies with hiredis."""
-    asked = [program("python"), "-c", "import sysconfig; print(sysconfig.get_path('platlib'))"]
-    package = subprocess.check_output(asked, text=True).strip() if is_compiled else str(ROOT)
+    asked = ["-c", "import sysconfig; print(sysconfig.get_path('platlib'))"]
+    package = subprocess.check_output([program("python"), *asked], text=True).strip() if is_compiled else str(ROOT)
     done = subprocess.run(
         [sys.executable, "-P", "-m", "simulation", seeds, "--profile", profile, *options],
         env=os.environ | {"PYTHONPATH": os.pathsep.join([str(ROOT / "tests"), package]), "PYTHONHASHSEED": "0"},
@@ -68,6 +68,7 @@ def test_fixed_seeds_keep_the_rules(profile, count) -> None:
     count("seeds", seeds)
 
 
+@pytest.mark.interpreted
 def test_fixed_seeds_reach_each_mark(count) -> None:
     """They run interpreted, since the marks of compiled modules do not count."""
     last = FIRST_MARKED + SEEDS["whole", False][0] - 1
@@ -77,6 +78,7 @@ def test_fixed_seeds_reach_each_mark(count) -> None:
     count("seeds", int(done.stdout.splitlines()[-1].split()[0]))
 
 
+@pytest.mark.interpreted
 def test_a_mark_that_is_not_reached_fails_the_run() -> None:
     done = simulate("1", "single", "--workloads=eviction", "--actions=kill", "--all-marks=1", is_compiled=False)
     assert done.returncode == 1
