@@ -402,8 +402,9 @@ class Checker:
             for subscriber, channels in self._channels.items():
                 subscriber.due_messages += [argv[2] for _, channel in channels if channel == argv[1]]
         elif verb == b"WAIT":
-            offset = max([-1] + [each.offset for each in connection.requests if each.change])
-            request.on_acknowledged.append(partial(self._check_wait, request, offset))
+            # An offset beyond the present one is of a history that a full sync has replaced.
+            offsets = [each.offset for each in connection.requests if each.change and each.offset <= request.offset]
+            request.on_acknowledged.append(partial(self._check_wait, request, max(offsets, default=-1)))
         elif verb == b"WAITAOF":
             number = max(each.change for each in connection.requests)
             request.on_acknowledged.append(lambda: request.reply[0] and self.promises.note_synced(number))
