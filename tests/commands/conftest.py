@@ -14,7 +14,6 @@ import pytest
 from miniredis.testing.memory import MemoryServer
 
 from commands.recording import Record
-from commands.witness import Witness
 from oracle.ours import OurConnection
 from oracle.wire import encode, words
 
@@ -100,9 +99,3 @@ def clock(server: CommandServer) -> ServerClock:
 def record(server: CommandServer) -> Record:
     """Records what commands replicate, notify and modify from now on."""
     return Record(server)
-
-
-@pytest.fixture
-def witness(server: CommandServer) -> Witness:
-    """Records the events and the replicated commands."""
-    return Witness(server)

@@ -8,21 +8,35 @@ from miniredis.keyspace.write_record import Replay
 from miniredis.testing.memory import MemoryServer
 
 
-class _Log(LogSink):
+class Recorded(LogSink):
+    """Receives the replicated commands."""
+
     def __init__(self) -> None:
+        self.commands: list[list[bytes]] = []
+        self.databases: list[int] = []
+        self.blocks: list[list[list[bytes]]] = []
+        #: The commands as text, with MULTI and EXEC around each block.
         self.lines: list[str] = []
-        self.entries: list[tuple[int, list[bytes]]] = []
 
     def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
-        self.entries.append((db_index, argv))
+        self.commands.append(list(argv))
+        self.databases.append(db_index)
         text = b" ".join(argv).decode("latin-1")
         self.lines.append(f"{db_index}: {text}" if db_index else text)
 
     def append_block(self, commands: list[Replay]) -> None:
+        self.blocks.append([list(each.argv) for each in commands])
         self.lines.append("MULTI")
         for command in commands:
             self.append(command.db_index, command.argv, command.raw)
         self.lines.append("EXEC")
+
+
+def attach_log(server, sink):
+    """Pass the replicated commands of a server to a sink from now on; returns the sink."""
+    server.engine.delivery.log_sinks.append(sink)
+    server.engine.delivery.refresh_listening()
+    return sink
 
 
 class _Events(EventSink):
@@ -48,21 +62,20 @@ class Record:
     """
 
     def __init__(self, server: MemoryServer) -> None:
-        self._log = _Log()
         self._events = _Events()
         self._effects = server.engine.keyspace.effects
         self._dirty = 0
-        server.engine.delivery.log_sinks.append(self._log)
         server.engine.delivery.event_sinks.append(self._events)
-        server.engine.delivery.refresh_listening()
+        self.log = attach_log(server, Recorded())
+
+    def forget(self) -> None:
+        """Drop the commands and the events of a test's set-up."""
+        self.replayed()
+        self.events()
 
     def replayed(self) -> list[str]:
-        found, self._log.lines = self._log.lines, []
+        found, self.log.lines = self.log.lines, []
         return found
-
-    def entries(self) -> list[tuple[int, list[bytes]]]:
-        """Every replicated command since the start, with its database."""
-        return self._log.entries
 
     def events(self) -> list[str]:
         """The events except for new keys and key misses."""

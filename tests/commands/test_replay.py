@@ -70,7 +70,7 @@ def test_replicated_commands_give_the_same_data(steps: list[tuple[list[bytes], f
     again.advance(50)  # a relative expiry would give another time here
     again.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
     receiver = again.client()
-    for db_index, argv in record.entries():
+    for db_index, argv in zip(record.log.databases, record.log.commands, strict=True):
         receiver(b"SELECT", b"%d" % db_index)
         receiver(*argv)
     again.engine.keyspace.set_expire_policy(EXPIRE_DELETE)

@@ -7,7 +7,7 @@ from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.aof import encode_command
 from miniredis.keyspace.write_record import Replay
 
-from commands.witness import attach_log
+from commands.recording import attach_log
 
 
 class UnheldLog(LogBuffer):

@@ -12,7 +12,7 @@ import pytest
 from miniredis.commands.declaration import WRITE
 from modules.servers import call
 
-from commands.witness import Witness
+from commands.recording import Record
 from oracle.side_effects import MAKING, calls_of, every_command, name_of
 
 #: They only describe a key, so that a tool which walks through all keys does not keep them from being evicted.
@@ -25,7 +25,7 @@ LEFT_OUT: Final = ("EVAL", "FCALL", "MIGRATE", "LTRIM", "PFCOUNT")
 
 @pytest.mark.medium
 def test_every_call_that_succeeds_uses_a_key_and_counts_what_it_changes(server):
-    client, witness = server.connect(), Witness(server)
+    client, record = server.connect(), Record(server)
     call(client, "CONFIG SET maxmemory-policy allkeys-lru")
     database, effects = server.engine.keyspace.databases[0], server.engine.keyspace.effects
     assert database.access is not None
@@ -44,7 +44,7 @@ def test_every_call_that_succeeds_uses_a_key_and_counts_what_it_changes(server):
             for line in [line for key in dict.fromkeys(keys) for line in making.get(key, [])]:
                 call(client, line)
             server.advance(1)
-            witness.modified()
+            record.modified()
             dirty = effects.dirty
             call(client, "MULTI")
             client.call(*words)
@@ -53,7 +53,7 @@ def test_every_call_that_succeeds_uses_a_key_and_counts_what_it_changes(server):
             succeeded.add(command.full_name)
             if all(database.exists(key) and database.access.idle_ms(key) > 0 for key in keys):
                 wrong.append(("no use", words))
-            if witness.modified() and (effects.dirty == dirty or not command.flags & WRITE):
+            if record.modified() and (effects.dirty == dirty or not command.flags & WRITE):
                 wrong.append(("uncounted change", words))
     assert not wrong, "\n".join(map(str, wrong))
     assert len(succeeded) > 330

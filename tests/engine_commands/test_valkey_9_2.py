@@ -14,7 +14,7 @@ from miniredis.testing.memory import MemoryClient
 from modules.search.ft.test_redis_8 import ask
 from persistence.harness import DiskServer
 
-from commands.witness import attach_log
+from commands.recording import attach_log
 
 
 def test_a_replica_announces_the_version_that_gets_path_hashes() -> None:

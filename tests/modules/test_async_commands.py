@@ -14,9 +14,8 @@ from miniredis.modules.api import NOT_READY, NOTIFY_MODULE, call_commands, serve
 from miniredis.resp.errors import error
 from miniredis.testing.memory import MemoryServer
 from modules.servers import call, serving, serving_code
-from modules.test_commands_of_modules import Recorded
 
-from commands.witness import attach_log
+from commands.recording import Recorded, attach_log
 
 CANNOT_WAIT = b"-ERR a command that waits is not allowed here\r\n"
 
@@ -70,14 +69,14 @@ def test_called_commands_are_replicated_and_wake_other_clients():
         call_commands(ctx, [[b"RPUSH", argv[1], b"b"]])
 
     server, client = serving_code(push=push)
-    log = recorded(server)
+    log = attach_log(server, Recorded())
     other = server.connect()
     call(other, "BLPOP k 0")
     call(client, "PUSH k")
     server.advance(1)
     assert other.received().endswith(b"a\r\n")
     call(other, "SET next 1")
-    assert [argv[0] for argv in log] == [b"RPUSH", b"LPOP", b"RPUSH", b"SET"]
+    assert [line.split()[0] for line in log.lines] == ["RPUSH", "LPOP", "RPUSH", "SET"]
 
 
 def test_every_call_of_commands_is_replicated_also_after_replay_as():

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.dispatch.sinks import LogSink
-from miniredis.keyspace.write_record import Replay
 from miniredis.modules.api import Context, server_of
 from modules.servers import call, serving
 
-from commands.witness import attach_log
+from commands.recording import Recorded, attach_log
 
 SAMPLE = b"modules.sample"
 
@@ -17,19 +15,6 @@ SAMPLE = b"modules.sample"
 @pytest.fixture
 def served():
     return serving(SAMPLE)
-
-
-class Recorded(LogSink):
-    def __init__(self) -> None:
-        self.commands: list[list[bytes]] = []
-
-    def append(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
-        self.commands.append(argv)
-
-    def append_block(self, commands: list[Replay]) -> None:
-        self.commands.append([b"MULTI"])
-        self.commands += [each.argv for each in commands]
-        self.commands.append([b"EXEC"])
 
 
 def test_an_exception_in_a_module_command_is_an_error_reply_and_logged(server, client):
@@ -71,7 +56,7 @@ def test_a_module_command_can_block_on_keys(server, client):
 def test_commands_run_by_a_module_command_are_logged_as_one_transaction(server, client):
     log = attach_log(server, Recorded())
     assert call(client, "TALLY.TWICE k 7") == b"*2\r\n:1\r\n:2\r\n"
-    assert log.commands == [[b"MULTI"], [b"INCR", b"k"], [b"APPEND", b"k", b"7"], [b"EXEC"]]
+    assert log.lines == ["MULTI", "INCR k", "APPEND k 7", "EXEC"]
     assert call(client, "GET k") == b"$2\r\n17\r\n"
 
 

@@ -24,7 +24,7 @@ from miniredis.testing.memory import MemoryClient
 from modules import released_values
 from modules.servers import call, serving
 
-from commands.witness import Recorded, attach_log
+from commands.recording import Recorded, attach_log
 
 TIMESERIES = b"miniredis.modules.timeseries"
 

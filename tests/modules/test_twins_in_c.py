@@ -24,7 +24,7 @@ from modules.random_calls import CALLS
 from modules.servers import call, serving
 from native_build import build_native
 
-from commands.witness import attach_log
+from commands.recording import attach_log
 
 pytestmark = pytest.mark.interpreted
 

@@ -25,7 +25,7 @@ from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
 from native_build import build_native
 
-from commands.witness import Recorded, attach_log
+from commands.recording import Recorded, attach_log
 
 
 @pytest.fixture

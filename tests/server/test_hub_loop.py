@@ -18,7 +18,7 @@ from miniredis.server.socket_calls import KIND_BITS
 from miniredis.testing.memory import MemoryServer
 from server.hub_clients import Wire
 
-from commands.witness import attach_log
+from commands.recording import attach_log
 
 
 def test_a_request_is_answered_in_the_turn_that_received_it(wire, client):
@@ -332,8 +332,7 @@ def test_the_writes_of_all_clients_reach_a_replica_at_the_end_of_their_turn(wire
     backlog, reader = Backlog(1000, 0, wire.engine.delivery), Reader(link.session, 0)
     backlog.add(reader)
     backlog.fetch(reader, 100)
-    wire.engine.delivery.log_sinks.append(backlog)
-    wire.engine.delivery.refresh_listening()
+    attach_log(wire, backlog)
     for key in (b"a", b"b"):
         wire.connect()[0].send(b"SET %b 1\r\nGET %b\r\n" % (key, key))
     wire.turns(1)

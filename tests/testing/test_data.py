@@ -11,7 +11,7 @@ from miniredis.testing import MiniRedis, Scores
 from miniredis.testing.data import CommandFailed, Database, Direct
 from miniredis.testing.memory import MemoryServer
 
-from commands.witness import Recorded, attach_log
+from commands.recording import Recorded, attach_log
 
 
 @pytest.mark.parametrize(

@@ -14,8 +14,8 @@ from miniredis.keyspace.expiry import ActiveExpiry
 from miniredis.testing.memory import START_MS
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
+from commands.recording import Record
 from commands.replies import array, bulk
-from commands.witness import Witness
 
 
 def test_hset_and_the_reading_commands_of_hashes(client: CommandClient) -> None:
@@ -38,7 +38,7 @@ def test_hset_and_the_reading_commands_of_hashes(client: CommandClient) -> None:
     assert client.run("HLEN h") == b":0\r\n"
 
 
-def test_events_and_replication_of_hset_and_hdel(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_hset_and_hdel(client: CommandClient, record: Record) -> None:
     client.run("HSET h a 1 b 2")
     client.run("HMSET h c 3")
     client.run("HSETNX h c 4")
@@ -46,9 +46,9 @@ def test_events_and_replication_of_hset_and_hdel(client: CommandClient, witness:
     client.run("HDEL h zz")
     client.run("HDEL h a b")
     client.run("HDEL h c d")
-    assert witness.events() == ["hset h", "hset h", "hset h", "hdel h", "hdel h", "del h"]
-    assert witness.replayed() == ["HSET h a 1 b 2", "HMSET h c 3", "HSETNX h d 5", "HDEL h a b", "HDEL h c d"]
-    assert set(witness.modified()) == {b"h"}
+    assert record.events() == ["hset h", "hset h", "hset h", "hdel h", "hdel h", "del h"]
+    assert record.replayed() == ["HSET h a 1 b 2", "HMSET h c 3", "HSETNX h d 5", "HDEL h a b", "HDEL h c d"]
+    assert record.modified() == ["h"]
 
 
 def test_each_changed_field_counts_as_a_change(server: CommandServer, client: CommandClient) -> None:
@@ -59,21 +59,21 @@ def test_each_changed_field_counts_as_a_change(server: CommandServer, client: Co
 
 
 def test_hincrby_and_hincrbyfloat_are_replicated_with_the_expiry_of_the_field(
-    client: CommandClient, witness: Witness
+    client: CommandClient, record: Record
 ) -> None:
     client.run("HINCRBY h n 5")
     client.run("HINCRBYFLOAT h f 1.5")
     client.run("HPEXPIREAT h 69999999999999 FIELDS 2 n f")
     client.run("HINCRBY h n 1")
     client.run("HINCRBYFLOAT h f 1")
-    assert witness.replayed() == [
+    assert record.replayed() == [
         "HINCRBY h n 5",
         "HSET h f 1.5",
         "HPEXPIREAT h 69999999999999 FIELDS 2 n f",
         "HSETEX h PXAT 69999999999999 FIELDS 1 n 6",
         "HSETEX h PXAT 69999999999999 FIELDS 1 f 2.5",
     ]
-    assert witness.events() == ["hincrby h", "hincrbyfloat h", "hexpire h", "hincrby h", "hincrbyfloat h"]
+    assert record.events() == ["hincrby h", "hincrbyfloat h", "hexpire h", "hincrby h", "hincrbyfloat h"]
 
 
 NUMFIELDS = "ERR The `numfields` parameter must match the number of arguments"
@@ -132,12 +132,12 @@ MISPLACED = "ERR Mandatory argument FIELDS is missing or not at the right positi
     ],
 )
 def test_invalid_hash_commands_are_refused_and_change_nothing(
-    client: CommandClient, witness: Witness, command: str, text: str
+    client: CommandClient, record: Record, command: str, text: str
 ) -> None:
     client.run("HSET h n 1 text abc minus -1 huge 1e4932")
-    witness.commands()
+    record.replayed()
     assert client.run(command) == b"-" + text.encode() + b"\r\n"
-    assert witness.commands() == []
+    assert record.replayed() == []
 
 
 def test_hash_commands_refuse_other_types(client: CommandClient) -> None:
@@ -183,7 +183,7 @@ def test_hscan_match_and_novalues(client: CommandClient) -> None:
 # Field expiry.
 
 
-def test_a_field_with_an_expiry_is_deleted_in_time(client: CommandClient, clock: ServerClock, witness: Witness) -> None:
+def test_a_field_with_an_expiry_is_deleted_in_time(client: CommandClient, clock: ServerClock, record: Record) -> None:
     client.run("HSET h a 1 b 2")
     client.run("HPEXPIRE h 1500 FIELDS 1 a")
     assert client.run("HPTTL h FIELDS 2 a b") == b"*2\r\n:1500\r\n:-1\r\n"
@@ -191,26 +191,24 @@ def test_a_field_with_an_expiry_is_deleted_in_time(client: CommandClient, clock:
     clock.advance(1.499)
     assert client.run("HGET h a") == bulk(b"1")
     clock.advance(0.001)
-    witness.events()
-    witness.commands()
+    record.forget()
     assert client.run("HGET h a") == b"$-1\r\n"
     assert client.run("HLEN h") == b":1\r\n"
-    assert witness.events() == ["hexpired h"]
-    assert witness.replayed() == ["HDEL h a"]
+    assert record.events() == ["hexpired h"]
+    assert record.replayed() == ["HDEL h a"]
 
 
 def test_a_hash_is_deleted_with_its_last_expired_field(
-    server: CommandServer, client: CommandClient, clock: ServerClock, witness: Witness
+    server: CommandServer, client: CommandClient, clock: ServerClock, record: Record
 ) -> None:
     client.run("HSET h a 1 b 2")
     client.run("HPEXPIRE h 5 FIELDS 2 a b")
     clock.advance(1)
-    witness.events()
-    witness.commands()
+    record.forget()
     assert client.run("HSET h c 3") == b":1\r\n"
     assert client.run("HGETALL h") == array(b"c", b"3")
-    assert witness.events() == ["hexpired h", "del h", "hset h"]
-    assert witness.replayed() == ["HDEL h a b", "HSET h c 3"]
+    assert record.events() == ["hexpired h", "del h", "hset h"]
+    assert record.replayed() == ["HDEL h a b", "HSET h c 3"]
     assert server.engine.keyspace.databases[0].volatile_keys.size() == 0
     assert server.engine.keyspace.statistics.expired_fields == 2
 
@@ -223,15 +221,15 @@ def test_a_hash_whose_fields_have_all_expired_reads_as_missing(client: CommandCl
     assert client.run("EXISTS h") == b":0\r\n"
 
 
-def test_events_and_replication_of_hexpire(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_hexpire(client: CommandClient, record: Record) -> None:
     client.run("HSET h a 1 b 2 c 3")
     assert client.run("HEXPIRE h 100 FIELDS 3 a zz b") == b"*3\r\n:1\r\n:-2\r\n:1\r\n"
     assert client.run("HEXPIRE h 200 NX FIELDS 2 a c") == b"*2\r\n:0\r\n:1\r\n"
     assert client.run("HEXPIRE h 200 NX FIELDS 2 a c") == b"*2\r\n:0\r\n:0\r\n"
     assert client.run("HEXPIRE h 0 FIELDS 3 a a zz") == b"*3\r\n:2\r\n:-2\r\n:-2\r\n"
     assert client.run("HEXPIREAT h 1 FIELDS 2 b c") == b"*2\r\n:2\r\n:2\r\n"
-    assert witness.events() == ["hset h", "hexpire h", "hexpire h", "hdel h", "hdel h", "del h"]
-    assert witness.replayed() == [
+    assert record.events() == ["hset h", "hexpire h", "hexpire h", "hdel h", "hdel h", "del h"]
+    assert record.replayed() == [
         "HSET h a 1 b 2 c 3",
         f"HPEXPIREAT h {START_MS + 100_000} FIELDS 2 a b",
         f"HPEXPIREAT h {START_MS + 200_000} FIELDS 1 c",
@@ -240,22 +238,20 @@ def test_events_and_replication_of_hexpire(client: CommandClient, witness: Witne
     ]
 
 
-def test_events_and_replication_of_hpersist(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_hpersist(client: CommandClient, record: Record) -> None:
     client.run("HSETEX h EX 100 FIELDS 1 a 1")
     client.run("HSET h b 1")
-    witness.events()
-    witness.commands()
+    record.forget()
     assert client.run("HPERSIST h FIELDS 3 a b zz") == b"*3\r\n:1\r\n:-1\r\n:-2\r\n"
     assert client.run("HPERSIST h FIELDS 1 a") == b"*1\r\n:-1\r\n"
     assert client.run("HPERSIST none FIELDS 1 a") == b"*1\r\n:-2\r\n"
-    assert witness.events() == ["hpersist h"]
-    assert witness.replayed() == ["HPERSIST h FIELDS 3 a b zz"]
+    assert record.events() == ["hpersist h"]
+    assert record.replayed() == ["HPERSIST h FIELDS 3 a b zz"]
 
 
-def test_events_and_replication_of_hgetex(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_hgetex(client: CommandClient, record: Record) -> None:
     client.run("HSET h a 1 b 2")
-    witness.events()
-    witness.commands()
+    record.forget()
     client.run("HGETEX h FIELDS 1 a")
     client.run("HGETEX none EX 5 FIELDS 1 a")
     client.run("HGETEX h EX 5 FIELDS 1 zz")
@@ -265,8 +261,8 @@ def test_events_and_replication_of_hgetex(client: CommandClient, witness: Witnes
     assert client.run("HGETEX h PXAT 1 FIELDS 3 a zz b") == b"*3\r\n" + bulk(b"1") + b"$-1\r\n" + bulk(b"2")
     client.run("HSET h a 1")
     assert client.run("HGETEX h PXAT 1 FIELDS 2 a a") == b"*2\r\n" + bulk(b"1") + b"$-1\r\n"
-    assert witness.events() == ["hexpire h", "hpersist h", "hdel h", "del h", "hset h", "hdel h", "del h"]
-    assert witness.replayed() == [
+    assert record.events() == ["hexpire h", "hpersist h", "hdel h", "del h", "hset h", "hdel h", "del h"]
+    assert record.replayed() == [
         f"HPEXPIREAT h {START_MS + 100_000} FIELDS 1 a",
         "HPERSIST h FIELDS 1 a",
         "HDEL h a b",
@@ -275,17 +271,17 @@ def test_events_and_replication_of_hgetex(client: CommandClient, witness: Witnes
     ]
 
 
-def test_events_and_replication_of_hsetex(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_hsetex(client: CommandClient, record: Record) -> None:
     client.run("HSETEX h FIELDS 1 a 1")
     client.run("HSETEX h FNX EX 100 FIELDS 1 b 2")
     client.run("HSETEX h FNX EX 100 FIELDS 1 b 3")
     client.run("HSETEX h KEEPTTL FXX FIELDS 1 b 4")
-    assert witness.events() == ["hset h", "hset h", "hexpire h", "hset h"]
+    assert record.events() == ["hset h", "hset h", "hexpire h", "hset h"]
     client.run("HSETEX h PXAT 1 FIELDS 2 b 5 zz 6")
-    assert witness.events() == ["hset h", "hdel h"]
+    assert record.events() == ["hset h", "hdel h"]
     client.run("HSETEX new PXAT 1 FIELDS 2 never 6 never 7")
-    assert witness.events() == ["hset new", "hdel new", "del new"]
-    assert witness.replayed() == [
+    assert record.events() == ["hset new", "hdel new", "del new"]
+    assert record.replayed() == [
         "HSETEX h FIELDS 1 a 1",
         f"HSETEX h PXAT {START_MS + 100_000} FIELDS 1 b 2",
         "HSETEX h KEEPTTL FIELDS 1 b 4",
@@ -295,13 +291,13 @@ def test_events_and_replication_of_hsetex(client: CommandClient, witness: Witnes
     assert client.run("HGETALL h") == array(b"a", b"1")
 
 
-def test_events_and_replication_of_hgetdel(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_hgetdel(client: CommandClient, record: Record) -> None:
     client.run("HSET h a 1 b 2")
     client.run("HGETDEL h FIELDS 1 zz")
     client.run("HGETDEL none FIELDS 1 zz")
     assert client.run("HGETDEL h FIELDS 3 a a b") == b"*3\r\n" + bulk(b"1") + b"$-1\r\n" + bulk(b"2")
-    assert witness.events() == ["hset h", "hdel h", "del h"]
-    assert witness.replayed() == ["HSET h a 1 b 2", "HGETDEL h FIELDS 3 a a b"]
+    assert record.events() == ["hset h", "hdel h", "del h"]
+    assert record.replayed() == ["HSET h a 1 b 2", "HGETDEL h FIELDS 3 a a b"]
 
 
 @pytest.mark.parametrize("copies", ["COPY h to", "RENAME h to"])
@@ -353,14 +349,14 @@ def test_hsetex_nx_xx_fnx_and_fxx(client: CommandClient) -> None:
 
 
 def test_a_replica_hides_expired_fields_until_its_primary_deletes_them(
-    server: CommandServer, client: CommandClient, clock: ServerClock, witness: Witness
+    server: CommandServer, client: CommandClient, clock: ServerClock, record: Record
 ) -> None:
     client.run("HSETEX h EX 10 FIELDS 2 a 1 b 2")
     client.run("HSETEX all EX 10 FIELDS 1 a 1")
     client.run("HSET h c 3")
     server.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
     clock.advance(11)
-    witness.commands()
+    record.replayed()
     assert client.run("HGETALL h") == array(b"c", b"3")
     assert client.run("HLEN h") == b":1\r\n"
     assert client.run("HTTL h FIELDS 2 a c") == b"*2\r\n:-2\r\n:-1\r\n"
@@ -368,7 +364,7 @@ def test_a_replica_hides_expired_fields_until_its_primary_deletes_them(
     value = server.engine.keyspace.databases[0].table.get(b"h")
     assert isinstance(value, HashValue)
     assert value.stored_size() == 3
-    assert witness.commands() == []
+    assert record.replayed() == []
     # Commands of the primary see expired fields ...
     server.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
     assert client.run("HINCRBY h a 1") == b":2\r\n"
@@ -397,7 +393,7 @@ def test_a_write_on_a_replica_does_not_restore_expired_fields(
 
 
 def test_active_expiry_deletes_expired_fields(
-    server: CommandServer, client: CommandClient, clock: ServerClock, witness: Witness
+    server: CommandServer, client: CommandClient, clock: ServerClock, record: Record
 ) -> None:
     for number in range(50):
         client.run(f"HSETEX h{number} PX {100 + number} FIELDS 1 a 1")
@@ -408,7 +404,7 @@ def test_active_expiry_deletes_expired_fields(
     expiry.run(lambda: True)
     assert database.volatile_keys.size() == 50
     clock.advance(0.020)
-    witness.events()
+    record.events()
     expiry.run(lambda: True)
     assert database.volatile_keys.size() == 30
     clock.advance(1)
@@ -508,7 +504,7 @@ WRITES = st.one_of(
 @given(st.lists(WRITES, max_size=40))
 def test_replicated_hash_commands_give_the_same_data(steps: list[str]) -> None:
     server = CommandServer()
-    witness = Witness(server)
+    record = Record(server)
     client = server.client()
     replica = CommandServer()
     replica.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
@@ -525,7 +521,7 @@ def test_replicated_hash_commands_give_the_same_data(steps: list[str]) -> None:
     shown = [client.run(f"HGETALL {key}") for key in ("h", "g")]
     times = [client.run(f"HPEXPIRETIME {key} FIELDS 4 a b c d") for key in ("h", "g")]
     replica.advance(100)  # a wrong clock of the replica must not matter
-    for argv in witness.commands():
+    for argv in record.log.commands:
         assert not reader(*argv).startswith(b"-")
     assert [reader.run(f"HGETALL {key}") for key in ("h", "g")] == shown
     assert [reader.run(f"HPEXPIRETIME {key} FIELDS 4 a b c d") for key in ("h", "g")] == times

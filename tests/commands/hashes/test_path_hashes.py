@@ -91,11 +91,11 @@ def test_replies(ask, command, reply) -> None:
     assert ask(command) == reply
 
 
-def test_events_and_the_deletion_of_the_last_path(ask, witness) -> None:
+def test_events_and_the_deletion_of_the_last_path(ask, record) -> None:
     ask("PHSET r p FIELDS 1 a 1")
     ask("PHDEL r p a")
     ask("PHPATHDEL r a WITHSUBPATHS")
-    assert witness.events() == ["phset r", "phdel r", "phpathdel r", "del r"]
+    assert record.events() == ["phset r", "phdel r", "phpathdel r", "del r"]
     assert ask("EXISTS r") == 0
 
 
@@ -109,7 +109,7 @@ class Running(CommandSink):
 
 @pytest.mark.medium
 @pytest.mark.parametrize("form", ["auto", "valkey-9.2"])
-def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, witness, form) -> None:
+def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, record, form) -> None:
     random, model = Random(1), {}
     client.run(f"CONFIG SET rdb-format {form}")
     for _ in range(500):
@@ -130,7 +130,7 @@ def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, w
         assert parsed(client(b"PHPATHCOUNT", b"r", b"PREFIX", query)) == sum(each.startswith(query) for each in paths)
 
     replica, loaded, restored, rewritten = copies = [CommandServer() for _ in range(4)]
-    commands = witness.commands()
+    commands = record.log.commands
     assert any(argv[0].startswith(b"PH") for argv in commands) == (form != "auto")
     for argv in commands:
         Running(replica.replaying_client()).command(argv)

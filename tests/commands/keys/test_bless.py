@@ -5,10 +5,10 @@ from __future__ import annotations
 from miniredis.keyspace.eviction import Eviction
 
 from commands.conftest import CommandClient, CommandServer
-from commands.witness import Witness
+from commands.recording import Record
 
 
-def test_bless_set_and_clear_mark_a_key_as_never_evicted(client: CommandClient, witness: Witness) -> None:
+def test_bless_set_and_clear_mark_a_key_as_never_evicted(client: CommandClient, record: Record) -> None:
     client.run("SET k v")
     assert client.run("BLESS GET k") == b"*0\r\n"
     assert client.run("BLESS SET k NO-EVICT") == b":1\r\n"
@@ -19,8 +19,8 @@ def test_bless_set_and_clear_mark_a_key_as_never_evicted(client: CommandClient, 
     assert client.run("BLESS CLEAR k NO-EVICT") == b":1\r\n"
     assert client.run("BLESS CLEAR k NO-EVICT") == b":0\r\n"
     assert client.run("BLESS SCAN 0 NO-EVICT") == b"*2\r\n$1\r\n0\r\n*0\r\n"
-    assert witness.replayed() == ["SET k v", "BLESS SET k NO-EVICT", "BLESS CLEAR k NO-EVICT"]
-    assert witness.events() == ["set k", "bless k", "unbless k"]
+    assert record.replayed() == ["SET k v", "BLESS SET k NO-EVICT", "BLESS CLEAR k NO-EVICT"]
+    assert record.events() == ["set k", "bless k", "unbless k"]
 
 
 def test_bless_refuses_missing_keys_and_invalid_arguments(client: CommandClient) -> None:

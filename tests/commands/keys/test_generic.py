@@ -19,8 +19,7 @@ def test_del_and_unlink(client: CommandClient, record: Record, clock: ServerCloc
     client.run("RPUSH l x")
     client.run("PEXPIRE c 10")
     clock.advance(1)
-    record.events()
-    record.replayed()
+    record.forget()
     assert client.run("DEL a a none c") == b":1\r\n"
     assert record.events() == ["del a", "expired c"]
     assert record.replayed() == ["DEL c", "DEL a a none c"]
@@ -67,8 +66,7 @@ def test_expire_is_replicated_with_an_absolute_time(
 ) -> None:
     when = clock.now_ms + 100_000
     client.run("SET k v")
-    record.replayed()
-    record.events()
+    record.forget()
     assert client.run(command.replace("{s}", str(when // 1000)).replace("{ms}", str(when)) + " NX") == b":1\r\n"
     assert record.replayed() == [f"PEXPIREAT k {clock.now_ms + ms}"]
     assert record.events() == ["expire k"]
@@ -78,8 +76,7 @@ def test_expire_is_replicated_with_an_absolute_time(
 def test_expire_with_a_past_time_deletes_the_key(client: CommandClient, record: Record) -> None:
     for command in ("EXPIRE k -1", "PEXPIRE k 0", "EXPIREAT k 1", "PEXPIREAT k -5"):
         client.run("SET k v")
-        record.replayed()
-        record.events()
+        record.forget()
         assert client.run(command) == b":1\r\n"
         assert client.run("EXISTS k") == b":0\r\n"
         assert record.replayed() == ["DEL k"]

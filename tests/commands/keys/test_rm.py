@@ -30,17 +30,16 @@ def test_a_round_deletes_every_match_in_small_steps(client) -> None:
     assert len(remove_all(client, "MATCH none")) in (2, 3)
 
 
-def test_deletions_are_reported_and_replicated_as_del(client, clock, witness) -> None:
+def test_deletions_are_reported_and_replicated_as_del(client, clock, record) -> None:
     for command in ("SET text v", "RPUSH list a", "RPUSH gone a", "EXPIRE gone 1"):
         client.run(command)
     clock.advance(2)
-    witness.commands()
-    witness.events()
+    record.forget()
     assert client.run("RM 0 TYPE LIST") == b"*2\r\n$1\r\n0\r\n:1\r\n"
-    assert witness.replayed() == ["DEL gone", "DEL list"]
-    assert sorted(witness.events()) == ["del list", "expired gone"]
+    assert record.replayed() == ["DEL gone", "DEL list"]
+    assert sorted(record.events()) == ["del list", "expired gone"]
     assert client.run("RM 0 MATCH none") == b"*2\r\n$1\r\n0\r\n:0\r\n"
-    assert witness.replayed() == []
+    assert record.replayed() == []
 
 
 def test_only_keys_that_the_user_may_write_are_deleted(server, client) -> None:

@@ -69,7 +69,7 @@ def test_restore_is_replicated_with_a_payload_that_all_servers_can_load() -> Non
     payload = bulk(client.call(b"DUMP", b"a"))
     record = Record(server)
     assert client.call(b"RESTORE", b"b", b"0", payload[:-10] + b"\x0e\0" + bytes(8), b"REPLACE") == b"+OK\r\n"
-    assert [argv for _, argv in record.entries()] == [[b"RESTORE", b"b", b"0", payload, b"REPLACE"]]
+    assert record.log.commands == [[b"RESTORE", b"b", b"0", payload, b"REPLACE"]]
 
 
 def test_restore_with_an_expiry_and_a_newer_payload_is_replicated_once() -> None:
@@ -80,7 +80,7 @@ def test_restore_with_an_expiry_and_a_newer_payload_is_replicated_once() -> None
     record = Record(server)
     assert client.call(b"RESTORE", b"b", b"1000", payload[:-8] + bytes(8)) == b"+OK\r\n"
     when = b"%d" % (server.engine.keyspace.now_ms + 1000)
-    assert [argv for _, argv in record.entries()] == [[b"RESTORE", b"b", when, payload, b"ABSTTL"]]
+    assert record.log.commands == [[b"RESTORE", b"b", when, payload, b"ABSTTL"]]
 
 
 def test_a_payload_of_redis_7_4_is_replicated_in_a_version_that_valkey_loads() -> None:
@@ -91,7 +91,7 @@ def test_a_payload_of_redis_7_4_is_replicated_in_a_version_that_valkey_loads() -
     client.call(b"CONFIG", b"SET", b"rdb-format", b"redis-7.4")
     record = Record(server)
     client.call(b"RESTORE", b"b", b"0", bulk(client.call(b"DUMP", b"a")))
-    assert [argv for _, argv in record.entries()] == [[b"RESTORE", b"b", b"0", payload]]
+    assert record.log.commands == [[b"RESTORE", b"b", b"0", payload]]
 
 
 @pytest.mark.parametrize("form", [b"auto", b"valkey-9"])
@@ -105,7 +105,7 @@ def test_expiries_of_restored_fields_are_replicated_as_commands(form: bytes) -> 
     client.call(*b"HEXPIRE a 200 FIELDS 1 g".split())
     record = Record(server)
     client.call(b"RESTORE", b"b", b"900000", bulk(client.call(b"DUMP", b"a")))
-    replayed = [argv for _, argv in record.entries()]
+    replayed = list(record.log.commands)
     assert [argv[3][-10] for argv in replayed if argv[0] == b"RESTORE"] == [10]
     questions = [b"HGETALL b", b"HPEXPIRETIME b FIELDS 4 f g h i", b"PEXPIRETIME b"]
     expected = [client.call(*each.split()) for each in questions]

@@ -12,7 +12,7 @@ from budget import examples
 from miniredis.datatypes.lists.lists import ListValue
 
 from commands.conftest import CommandClient, CommandServer, ServerClock, replay
-from commands.witness import Witness
+from commands.recording import Record
 
 
 def test_lpush_rpush_lrange_and_lindex(client: CommandClient) -> None:
@@ -157,7 +157,7 @@ def test_blocking_list_commands_reply_at_once_within_a_transaction(client: Comma
 def test_blocking_list_commands_are_replicated_as_plain_pops_and_moves(
     server: CommandServer, client: CommandClient
 ) -> None:
-    witness = Witness(server)
+    record = Record(server)
     waiting = server.client()
     client.run("RPUSH k a b c d e f g")
     client.run("BLPOP none k 0")
@@ -166,7 +166,7 @@ def test_blocking_list_commands_are_replicated_as_plain_pops_and_moves(
     client.run("BLMOVE k o LEFT RIGHT 0")
     client.run("BRPOPLPUSH k o 0")
     client.run("LPOP k")
-    assert witness.replayed() == [
+    assert record.replayed() == [
         "RPUSH k a b c d e f g",
         "LPOP k",
         "RPOP k",
@@ -181,15 +181,15 @@ def test_blocking_list_commands_are_replicated_as_plain_pops_and_moves(
     client.run("LPUSH k y")
     waiting.run("BRPOPLPUSH k o 0")
     client.run("LPUSH k z")
-    assert witness.replayed() == ["LPUSH k x", "LPOP k 1", "LPUSH k y", "RPOP k", "LPUSH k z", "RPOPLPUSH k o"]
+    assert record.replayed() == ["LPUSH k x", "LPOP k 1", "LPUSH k y", "RPOP k", "LPUSH k z", "RPOPLPUSH k o"]
     client.run("LTRIM o 0 -1")
     client.run("LREM o 0 nope")
     client.run("LPOP none")
-    assert witness.replayed() == []
+    assert record.replayed() == []
 
 
 def test_events_of_list_commands(server: CommandServer, client: CommandClient) -> None:
-    witness = Witness(server)
+    record = Record(server)
     client.run("RPUSH k a b c d")
     client.run("LPOP k 2")
     client.run("LSET k 0 x")
@@ -199,13 +199,13 @@ def test_events_of_list_commands(server: CommandServer, client: CommandClient) -
     client.run("LMOVE k o RIGHT LEFT")
     client.run("RPOPLPUSH k o")
     client.run("LTRIM o 5 6")
-    assert witness.events() == [
+    assert record.events() == [
         "rpush k", "lpop k", "lset k", "linsert k", "ltrim k", "lrem k", "lpush o", "rpop k", "lpush o", "rpop k",
         "del k", "ltrim o", "del o",
     ]  # fmt: skip
     server.client().run("BLPOP k 0")
     client.run("LPUSH k a")
-    assert witness.events() == ["lpush k", "lpop k", "del k"]
+    assert record.events() == ["lpush k", "lpop k", "del k"]
 
 
 def test_a_blocked_blmove_to_another_type_fails_and_pops_nothing(server: CommandServer, client: CommandClient) -> None:
@@ -240,12 +240,12 @@ COMMANDS = st.one_of(
 def test_replicated_list_commands_give_the_same_lists(steps: list[tuple[int, str]]) -> None:
     """The commands of three clients, which may block, are replicated to another server."""
     server = CommandServer()
-    witness = Witness(server)
+    record = Record(server)
     clients = [server.client() for _ in range(3)]
     for number, command in steps:
         clients[number].run(command)
     server.advance(1)
-    twin = replay(CommandServer(), witness.log.commands)
+    twin = replay(CommandServer(), record.log.commands)
     reader = server.client()
     for key in ("k", "l"):
         assert twin.run(f"LRANGE {key} 0 -1") == reader.run(f"LRANGE {key} 0 -1")

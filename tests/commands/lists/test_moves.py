@@ -8,7 +8,6 @@ from miniredis.testing.memory import MemoryServer
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
 from commands.recording import Record
-from commands.witness import Witness
 
 
 @pytest.mark.parametrize(
@@ -41,14 +40,13 @@ def array(text: str) -> bytes:
     return f"*{len(words)}\r\n".encode() + b"".join(f"${len(word)}\r\n{word}\r\n".encode() for word in words)
 
 
-def test_lmovem_is_replicated_as_a_pop_and_a_push(client: CommandClient, witness: Witness) -> None:
+def test_lmovem_is_replicated_as_a_pop_and_a_push(client: CommandClient, record: Record) -> None:
     client.run("RPUSH a 1 2 3")
-    witness.commands()
-    witness.events()
+    record.forget()
     client.run("LMOVEM a b RIGHT LEFT COUNT 2 BULK")
     client.run("BLMOVEM a b LEFT RIGHT 0 COUNT 9 OBO")
-    assert witness.replayed() == ["RPOP a 2", "LPUSH b 3 2", "LPOP a 1", "RPUSH b 1"]
-    assert witness.events() == ["lpush b", "rpop a", "rpush b", "lpop a", "del a"]
+    assert record.replayed() == ["RPOP a 2", "LPUSH b 3 2", "LPOP a 1", "RPUSH b 1"]
+    assert record.events() == ["lpush b", "rpop a", "rpush b", "lpop a", "del a"]
     assert client.run("LRANGE b 0 -1") == array("2 3 1")
 
 
@@ -80,11 +78,10 @@ def test_blmovem_exactly_waits_for_enough_elements(
     assert waiting.drain() == [b"*-1\r\n"]
 
 
-def test_zmove_moves_members_with_their_scores(client: CommandClient, witness: Witness) -> None:
+def test_zmove_moves_members_with_their_scores(client: CommandClient, record: Record) -> None:
     client.run("ZADD a 1 one 2 two 3 three 4 four")
     client.run("ZADD b 99 one 100 kept")
-    witness.commands()
-    witness.events()
+    record.forget()
     assert client.run("ZMOVE a b MIN") == b"*1\r\n*2\r\n$3\r\none\r\n$1\r\n1\r\n"
     assert client.resp3.run("ZMOVE a b MAX COUNT 2") == b"*2\r\n*2\r\n$4\r\nfour\r\n,4\r\n*2\r\n$5\r\nthree\r\n,3\r\n"
     assert client.run("ZRANGE b 0 -1") == array("one three four kept")
@@ -93,10 +90,10 @@ def test_zmove_moves_members_with_their_scores(client: CommandClient, witness: W
     assert client.run("ZMOVE a b BYSCORE (2 +inf") == b"*-1\r\n"
     assert client.run("ZMOVE a b BYSCORE 2 (3 COUNT 5") == b"*1\r\n*2\r\n$3\r\ntwo\r\n$1\r\n2\r\n"
     assert client.resp3.run("ZMOVE a b MIN") == b"_\r\n"
-    assert witness.replayed() == [
+    assert record.replayed() == [
         "ZREM a one", "ZADD b 1 one", "ZREM a four three", "ZADD b 4 four 3 three", "ZREM a two", "ZADD b 2 two",
     ]  # fmt: skip
-    assert witness.events() == ["zadd b", "zrem a"] * 3 + ["del a"]
+    assert record.events() == ["zadd b", "zrem a"] * 3 + ["del a"]
 
 
 def test_zmovemember_moves_the_named_members(client: CommandClient) -> None:
@@ -137,7 +134,7 @@ def test_the_replay_of_a_whole_list_moved_to_itself_keeps_its_expiry(server, cli
     record, replica = Record(server), MemoryServer().connect()
     for command in ("RPUSH k a b c", "EXPIREAT k 9999999999", f"LMOVEM k k {sides} COUNT 3 OBO"):
         client.run(command)
-    for _, argv in record.entries():
+    for argv in record.log.commands:
         replica.call(*argv)
     for question in ("LRANGE k 0 -1", "EXPIRETIME k"):
         assert replica.call(*question.encode().split()) == client.run(question)

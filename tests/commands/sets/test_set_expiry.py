@@ -7,10 +7,10 @@ import pytest
 from miniredis.keyspace.database import EXPIRE_HIDE
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
-from commands.witness import Witness
+from commands.recording import Record
 
 
-def test_sexpire_sttl_and_spersist(client: CommandClient, clock: ServerClock, witness: Witness) -> None:
+def test_sexpire_sttl_and_spersist(client: CommandClient, clock: ServerClock, record: Record) -> None:
     assert client.run("SEXPIRE none 20 NX MEMBERS 2 a b") == b"*2\r\n:-2\r\n:-2\r\n"
     client.run("SADD s a b c")
     assert client.run("SEXPIRE s 10 MEMBERS 3 a b x") == b"*3\r\n:1\r\n:1\r\n:-2\r\n"
@@ -19,13 +19,12 @@ def test_sexpire_sttl_and_spersist(client: CommandClient, clock: ServerClock, wi
     assert client.run("STTL s MEMBERS 4 a b c x") == b"*4\r\n:20\r\n:10\r\n:-1\r\n:-2\r\n"
     assert client.run("SPTTL s MEMBERS 1 b") == b"*1\r\n:10000\r\n"
     assert client.run("OBJECT ENCODING s") == b"$10\r\nlistpackex\r\n"
-    witness.commands()
-    witness.events()
+    record.forget()
     clock.advance(10)
     assert client.run("SISMEMBER s b") == b":0\r\n"
     assert client.run("SCARD s") == b":2\r\n"
-    assert witness.replayed() == ["SREM s b"]
-    assert witness.events() == ["sexpired s"]
+    assert record.replayed() == ["SREM s b"]
+    assert record.events() == ["sexpired s"]
     clock.advance(10)
     assert client.run("SMEMBERS s") == b"*1\r\n$1\r\nc\r\n"
     client.run("SPEXPIRE s 5 MEMBERS 1 c")
@@ -36,28 +35,28 @@ def test_sexpire_sttl_and_spersist(client: CommandClient, clock: ServerClock, wi
 
 
 def test_active_expiry_deletes_expired_members(
-    server: CommandServer, client: CommandClient, clock: ServerClock, witness: Witness
+    server: CommandServer, client: CommandClient, clock: ServerClock, record: Record
 ) -> None:
     client.run("SADD s a b c")
     client.run("SEXPIRE s 10 MEMBERS 2 a b")
     client.run("SADDEX gone EX 10 MEMBERS 1 a")
-    witness.commands()
+    record.replayed()
     clock.advance(11)
     client.run("PING")  # the server reads the clock once in a turn
     server.engine.active_expiry.run(lambda: True)
     server.engine.delivery.deliver_background(client.session)
-    assert sorted(witness.replayed()) == ["SREM gone a", "SREM s a b"]
+    assert sorted(record.replayed()) == ["SREM gone a", "SREM s a b"]
     assert client.run("DBSIZE") == b":1\r\n"
 
 
-def test_member_expiries_are_replicated_with_absolute_times(client: CommandClient, witness: Witness) -> None:
+def test_member_expiries_are_replicated_with_absolute_times(client: CommandClient, record: Record) -> None:
     client.run("SADDEX s EXAT 4102444800 MEMBERS 2 a b")
     client.run("SADDEX s KEEPTTL MEMBERS 2 a c")
     client.run("SEXPIREAT s 4102444801 XX MEMBERS 3 a b c")
     client.run("SPERSIST s MEMBERS 2 a c")
     client.run("SEXPIRE s 0 MEMBERS 2 b c")
     client.run("SADDEX s PXAT 1 MEMBERS 2 a x")
-    assert witness.replayed() == [
+    assert record.replayed() == [
         "SADDEX s PXAT 4102444800000 MEMBERS 2 a b",
         "SADDEX s KEEPTTL MEMBERS 2 a c",
         "SPEXPIREAT s 4102444801000 MEMBERS 2 a b",
@@ -65,7 +64,7 @@ def test_member_expiries_are_replicated_with_absolute_times(client: CommandClien
         "SREM s b c",
         "SREM s a",
     ]
-    assert witness.events() == [
+    assert record.events() == [
         "sadd s", "sexpire s", "sadd s", "sexpire s", "spersist s", "srem s", "srem s", "del s",
     ]  # fmt: skip
 

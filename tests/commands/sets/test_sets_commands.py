@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 from budget import examples
 
 from commands.conftest import CommandClient, CommandServer
+from commands.recording import Record
 from commands.replies import array, bulk
-from commands.witness import Witness
 from oracle.normalise import unordered
 
 
@@ -28,22 +28,21 @@ def test_sadd_srem_and_the_reading_commands_of_sets(client: CommandClient) -> No
     assert client.run("EXISTS s") == b":0\r\n"
 
 
-def test_events_and_replication_of_sadd_and_srem(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_sadd_and_srem(client: CommandClient, record: Record) -> None:
     client.run("SADD s a b")
     client.run("SADD s a b")
     client.run("SREM s x")
     client.run("SREM none x")
     client.run("SREM s a")
     client.run("SREM s b")
-    assert witness.events() == ["sadd s", "srem s", "srem s", "del s"]
-    assert witness.replayed() == ["SADD s a b", "SREM s a", "SREM s b"]
+    assert record.events() == ["sadd s", "srem s", "srem s", "del s"]
+    assert record.replayed() == ["SADD s a b", "SREM s a", "SREM s b"]
 
 
-def test_events_and_replication_of_smove(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_smove(client: CommandClient, record: Record) -> None:
     client.run("SADD a 1 2")
     client.run("SADD b 2")
-    witness.events()
-    witness.commands()
+    record.forget()
     assert client.run("SMOVE a b zz") == b":0\r\n"
     assert client.run("SMOVE none b 1") == b":0\r\n"
     assert client.run("SMOVE a a 1") == b":1\r\n"
@@ -51,56 +50,54 @@ def test_events_and_replication_of_smove(client: CommandClient, witness: Witness
     assert client.run("SMOVE a b 1") == b":1\r\n"
     assert client.run("SMOVE a b 2") == b":1\r\n"
     assert client.run("SMOVE b new 2") == b":1\r\n"
-    assert witness.events() == ["srem a", "sadd b", "srem a", "del a", "srem b", "sadd new"]
-    assert witness.replayed() == ["SMOVE a b 1", "SMOVE a b 2", "SMOVE b new 2"]
+    assert record.events() == ["srem a", "sadd b", "srem a", "del a", "srem b", "sadd new"]
+    assert record.replayed() == ["SMOVE a b 1", "SMOVE a b 2", "SMOVE b new 2"]
 
 
-def test_events_and_replication_of_spop(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_spop(client: CommandClient, record: Record) -> None:
     client.run("SADD s a b c d e f g h i j")
-    witness.events()
-    witness.commands()
+    record.forget()
     popped = [client.run("SPOP s").split(b"\r\n")[1].decode()]
-    assert witness.replayed() == [f"SREM s {popped[0]}"]
+    assert record.replayed() == [f"SREM s {popped[0]}"]
     two = client.run("SPOP s 2").split(b"\r\n")[2::2]
-    assert witness.replayed() == ["SREM s " + b" ".join(two).decode()]
+    assert record.replayed() == ["SREM s " + b" ".join(two).decode()]
     six = client.run("SPOP s 6").split(b"\r\n")[2::2]
-    assert witness.replayed() == ["SREM s " + b" ".join(six).decode()]
+    assert record.replayed() == ["SREM s " + b" ".join(six).decode()]
     assert client.run("SCARD s") == b":1\r\n"
     assert len(client.run("SPOP s 100").split(b"\r\n")) == 4
-    assert witness.replayed() == ["DEL s"]
+    assert record.replayed() == ["DEL s"]
     assert client.run("SPOP s 0") == client.run("SPOP s 5") == b"*0\r\n"
     assert client.resp3.run("SPOP s 5") == b"~0\r\n"
     assert client.run("SPOP s") == b"$-1\r\n"
-    assert witness.events() == ["spop s", "spop s", "spop s", "spop s", "del s"]
+    assert record.events() == ["spop s", "spop s", "spop s", "spop s", "del s"]
     client.run("SADD s x")
     client.run("SPOP s")
-    assert witness.events() == ["sadd s", "spop s", "del s"]
+    assert record.events() == ["sadd s", "spop s", "del s"]
 
 
-def test_spop_of_many_members_is_replicated_in_batches(client: CommandClient, witness: Witness) -> None:
+def test_spop_of_many_members_is_replicated_in_batches(client: CommandClient, record: Record) -> None:
     client(b"SADD", b"s", *(b"m%d" % number for number in range(5000)))
-    witness.commands()
+    record.log.commands.clear()
     client.run("SPOP s 2500")
-    commands = witness.commands()
+    commands = record.log.commands
     assert [len(argv) - 2 for argv in commands] == [1024, 1024, 452]
     assert len({member for argv in commands for member in argv[2:]}) == 2500
     assert client.run("SCARD s") == b":2500\r\n"
 
 
-def test_events_and_replication_of_store_commands(client: CommandClient, witness: Witness) -> None:
+def test_events_and_replication_of_store_commands(client: CommandClient, record: Record) -> None:
     client.run("SADD a 1 2 3")
     client.run("SADD b 2 3 4")
     client.run("SET to x EX 100")
-    witness.events()
-    witness.commands()
+    record.forget()
     assert client.run("SINTERSTORE to a b") == b":2\r\n"
     assert client.run("TTL to") == b":-1\r\n"
     assert client.run("SUNIONSTORE to a b") == b":4\r\n"
     assert client.run("SDIFFSTORE to a b") == b":1\r\n"
     assert client.run("SDIFFSTORE to a a") == b":0\r\n"
     assert client.run("SDIFFSTORE to none a") == b":0\r\n"
-    assert witness.events() == ["sinterstore to", "sunionstore to", "sdiffstore to", "del to"]
-    assert witness.replayed() == ["SINTERSTORE to a b", "SUNIONSTORE to a b", "SDIFFSTORE to a b", "SDIFFSTORE to a a"]
+    assert record.events() == ["sinterstore to", "sunionstore to", "sdiffstore to", "del to"]
+    assert record.replayed() == ["SINTERSTORE to a b", "SUNIONSTORE to a b", "SDIFFSTORE to a b", "SDIFFSTORE to a a"]
 
 
 def test_sinter_sunion_sdiff_and_sintercard(client: CommandClient) -> None:
@@ -210,12 +207,12 @@ def test_sscan_of_a_large_set_returns_every_member(client: CommandClient) -> Non
 )
 def test_replicated_set_commands_give_the_same_data(steps: list[str]) -> None:
     server = CommandServer()
-    witness = Witness(server)
+    record = Record(server)
     client = server.client()
     for step in steps:
         client.run(step)
     replica = CommandServer(seed=99).client()
-    for argv in witness.commands():
+    for argv in record.log.commands:
         assert not replica(*argv).startswith(b"-")
     for key in ("s", "t"):
         assert members(replica, key) == members(client, key)

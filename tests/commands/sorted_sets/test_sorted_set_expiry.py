@@ -16,7 +16,7 @@ from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.keyspace.snapshot import SnapshotWriter
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
-from commands.witness import Witness
+from commands.recording import Record
 
 LATER = 4_102_444_800_000
 
@@ -45,7 +45,7 @@ def value_of(server, key=b"z"):
     return server.engine.keyspace.databases[0].table.get(key)
 
 
-def test_members_expire_and_leave_the_ranks(client: CommandClient, clock: ServerClock, witness: Witness) -> None:
+def test_members_expire_and_leave_the_ranks(client: CommandClient, clock: ServerClock, record: Record) -> None:
     assert client.run("ZEXPIRE none 20 MEMBERS 1 a") == integers(-2)
     client.run("ZADD z 1 a 2 b 3 c")
     assert client.run("ZEXPIRE z 10 MEMBERS 3 a b x") == integers(1, 1, -2)
@@ -54,16 +54,16 @@ def test_members_expire_and_leave_the_ranks(client: CommandClient, clock: Server
     assert client.run("ZTTL z MEMBERS 4 a b c x") == integers(10, 20, -1, -2)
     assert client.run("ZPTTL z MEMBERS 1 a") == integers(10_000)
     assert client.run("ZPEXPIRETIME z MEMBERS 1 a") == integers(clock.now_ms + 10_000)
-    witness.commands()
-    assert witness.events() == ["zadd z", "zexpire z", "zexpire z"]
+    record.replayed()
+    assert record.events() == ["zadd z", "zexpire z", "zexpire z"]
     clock.advance(10)
     assert client.run("ZRANK z c") == b":1\r\n"
-    assert witness.replayed() == ["ZREM z a"]
-    assert witness.events() == ["zexpired z"]
+    assert record.replayed() == ["ZREM z a"]
+    assert record.events() == ["zexpired z"]
     assert client.run("ZPERSIST z MEMBERS 3 a b c") == integers(-2, 1, -1)
     assert client.run("ZEXPIREAT z 1 MEMBERS 2 b c") == integers(2, 2)
-    assert witness.events() == ["zpersist z", "zrem z", "del z"]
-    assert witness.replayed() == ["ZREMRANGEBYLEX z [ZPEXPIREAT -1 b -", "ZREM z b c"]
+    assert record.events() == ["zpersist z", "zrem z", "del z"]
+    assert record.replayed() == ["ZREMRANGEBYLEX z [ZPEXPIREAT -1 b -", "ZREM z b c"]
 
 
 @pytest.mark.parametrize(
@@ -86,16 +86,16 @@ def test_a_set_whose_members_have_all_expired_is_missing(client, clock, command,
     assert client.run(command) == reply
 
 
-def test_active_expiry_deletes_expired_members(server, client, clock, witness) -> None:
+def test_active_expiry_deletes_expired_members(server, client, clock, record) -> None:
     client.run("ZADD z 1 a 2 b")
     client.run("ZEXPIRE z 10 MEMBERS 1 a")
     client.run("RENAME z y")
-    witness.commands()
+    record.replayed()
     clock.advance(11)
     client.run("PING")  # the server reads the clock once in a turn
     server.engine.active_expiry.run(lambda: True)
     server.engine.delivery.deliver_background(client.session)
-    assert witness.replayed() == ["ZREM y a"]
+    assert record.replayed() == ["ZREM y a"]
 
 
 @pytest.mark.parametrize(
@@ -149,7 +149,7 @@ def test_a_replica_hides_expired_members_until_its_primary_decides(server, clien
 
 
 @pytest.mark.parametrize("size", [6, 300])
-def test_a_replica_a_snapshot_and_a_payload_have_the_same_expiries(server, client, clock, witness, size) -> None:
+def test_a_replica_a_snapshot_and_a_payload_have_the_same_expiries(server, client, clock, record, size) -> None:
     random = Random(size)
     replica = CommandServer()
     replica.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
@@ -168,7 +168,7 @@ def test_a_replica_a_snapshot_and_a_payload_have_the_same_expiries(server, clien
     for key in "zy":
         client.run(f"ZADD {key} 1 last")
         client.run(f"ZPEXPIREAT {key} {LATER} MEMBERS 1 last")
-    for argv in witness.commands():
+    for argv in record.log.commands:
         stream(*argv)
 
     writer = SnapshotWriter(server.engine.keyspace)
@@ -187,12 +187,12 @@ def test_a_replica_a_snapshot_and_a_payload_have_the_same_expiries(server, clien
 
 
 @pytest.mark.parametrize("bound", [b"[ZPEXPIREAT 5", b"[ZPEXPIREAT x a", b"[ZPEXPIREAT -2 a", b"[ZPEXPIREAT 5 none"])
-def test_other_empty_ranges_in_a_log_change_nothing(server, witness, bound) -> None:
+def test_other_empty_ranges_in_a_log_change_nothing(server, record, bound) -> None:
     client = server.replaying_client()
     client.run("ZADD z 1 a")
-    witness.commands()
+    record.replayed()
     assert client(b"ZREMRANGEBYLEX", b"z", bound, b"-") == b":0\r\n"
-    assert witness.commands() == []
+    assert record.replayed() == []
 
 
 @pytest.mark.parametrize("caller", [[], [b"EVAL", b"return redis.call(unpack(ARGV))", b"0"]])

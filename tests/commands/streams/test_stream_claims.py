@@ -10,8 +10,8 @@ from budget import examples
 from miniredis.datatypes.streams.streams import StreamValue
 
 from commands.conftest import CommandClient, CommandServer, ServerClock, replay
+from commands.recording import Record
 from commands.streams.test_streams import fill
-from commands.witness import Witness
 
 MOST = b"9223372036854775807"
 
@@ -243,7 +243,7 @@ def shown(client: CommandClient) -> list[bytes]:
 @given(st.lists(st.tuples(st.integers(0, 2), COMMANDS), max_size=50))
 def test_replicated_claims_give_the_same_pending_entries(steps: list[tuple[int, str]]) -> None:
     server = CommandServer()
-    witness = Witness(server)
+    record = Record(server)
     clients = [server.client() for _ in range(3)]
     clients[0].run("CONFIG SET stream-node-max-entries 3")
     clients[0].run("XGROUP CREATE k g 0 MKSTREAM")
@@ -253,7 +253,7 @@ def test_replicated_claims_give_the_same_pending_entries(steps: list[tuple[int, 
     server.advance(5)
     other = CommandServer()
     other.advance(server.wall_ms() / 1000 - other.wall_ms() / 1000)
-    twin = replay(other, witness.log.commands)
+    twin = replay(other, record.log.commands)
     assert shown(twin) == shown(server.client())
     found = []
     for each in (server, other):
@@ -269,10 +269,10 @@ def test_replicated_claims_give_the_same_pending_entries(steps: list[tuple[int, 
 @pytest.mark.parametrize("options", ["ACKED", "KEEPREF", "ACKED MAXLEN 1", "DELREF MINID 2"])
 def test_an_entry_is_replicated_without_options_that_a_replica_may_lack(options: str) -> None:
     server = CommandServer()
-    witness = Witness(server)
+    record = Record(server)
     fill(server.client(), "XADD k 1 f v", f"XADD k {options} 2 f v")
-    assert str([b"XADD", b"k", b"2-0", b"f", b"v"]) in str(witness.log.commands)
-    assert shown(replay(CommandServer(), witness.log.commands)) == shown(server.client())
+    assert str([b"XADD", b"k", b"2-0", b"f", b"v"]) in str(record.log.commands)
+    assert shown(replay(CommandServer(), record.log.commands)) == shown(server.client())
 
 
 def test_a_trim_with_delref_stops_before_the_block_that_would_exceed_its_limit(client):

@@ -8,7 +8,7 @@ from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats.xxh3 import digest_fields
 
 from commands.conftest import CommandClient, CommandServer, ServerClock, replay
-from commands.witness import Witness
+from commands.recording import Record
 
 USE = "IDMP/IDMPAUTO"
 
@@ -135,17 +135,17 @@ LIMITS = "XCFGSET k IDMP-DURATION 100 IDMP-MAXSIZE 100"
 def test_messages_are_replicated_as_xadd_and_xidmprecord(
     server: CommandServer, client: CommandClient, clock: ServerClock
 ) -> None:
-    witness = Witness(server)
+    record = Record(server)
     ms = clock.now_ms
     first = client.run("XADD k IDMP p m MAXLEN ~ 5 * f v")
     client.run("XADD k IDMP p m * f v")
     client.run("XCFGSET k IDMP-DURATION 100")
-    assert [b" ".join(words).decode() for words in witness.log.commands] == [
+    assert record.replayed() == [
         f"XADD k MAXLEN = 1 {ms}-0 f v",
         LIMITS,
         f"XIDMPRECORD k p m {ms}-0",
     ]
-    twin = replay(CommandServer(), witness.log.commands)
+    twin = replay(CommandServer(), record.log.commands)
     assert twin.run("XADD k IDMP p m * f v") == first
 
 
@@ -153,7 +153,7 @@ def test_a_replica_adds_only_entries_with_the_ids_of_its_primary(
     server: CommandServer, client: CommandClient, clock: ServerClock
 ) -> None:
     """Redis replicates XADD with the id of the new entry, or unchanged when the message was known."""
-    witness = Witness(server)
+    record = Record(server)
     follower = server.client()
     follower.session.is_replaying = True
     now = f"{clock.now_ms}-5"
@@ -162,6 +162,6 @@ def test_a_replica_adds_only_entries_with_the_ids_of_its_primary(
     follower.run("XADD k IDMP p unknown * f v")
     assert client.run("XLEN k") == b":1\r\n"
     assert client.run("XADD k IDMP p m * f v") == f"${len(now)}\r\n{now}\r\n".encode()
-    assert witness.replayed() == [f"XADD k {now} f v", LIMITS, f"XIDMPRECORD k p m {now}"]
+    assert record.replayed() == [f"XADD k {now} f v", LIMITS, f"XIDMPRECORD k p m {now}"]
     follower.run("XIDMPRECORD k p m 3-3")  # the message of an entry that has been deleted
     assert follower.run("XLEN k") == b":1\r\n"

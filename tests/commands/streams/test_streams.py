@@ -12,7 +12,7 @@ from miniredis.keyspace.database import EXPIRE_HIDE
 from miniredis.testing.memory import MemoryServer
 
 from commands.conftest import CommandClient, CommandServer, ServerClock, replay
-from commands.witness import Witness
+from commands.recording import Record
 
 ENTRY_1 = b"*2\r\n$3\r\n1-1\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n"
 ENTRY_2 = b"*2\r\n$3\r\n2-1\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n"
@@ -311,7 +311,7 @@ def test_stream_commands_refuse_other_types(client: CommandClient) -> None:
 def test_xadd_and_xtrim_are_replicated_with_exact_ids_and_lengths(
     server: CommandServer, client: CommandClient, clock: ServerClock
 ) -> None:
-    witness = Witness(server)
+    record = Record(server)
     ms = clock.now_ms
     client.run("XADD k * a b")
     client.run("XADD k NOMKSTREAM MAXLEN ~ 1 LIMIT 7 * a b")
@@ -321,7 +321,7 @@ def test_xadd_and_xtrim_are_replicated_with_exact_ids_and_lengths(
     client.run("XTRIM k MAXLEN ~ 1")
     client.run("XTRIM k MAXLEN 2")
     client.run(f"XADD k MINID 5 {ms + 2}-1 a b")
-    assert witness.replayed() == [
+    assert record.replayed() == [
         f"XADD k {ms}-0 a b",
         f"XADD k MAXLEN = 2 {ms}-1 a b",
         f"XADD k MINID = {ms}-0 {ms}-2 a b",
@@ -331,21 +331,21 @@ def test_xadd_and_xtrim_are_replicated_with_exact_ids_and_lengths(
         f"XADD k MINID = 5-0 {ms + 2}-1 a b",
     ]
     fill(client, "CONFIG SET stream-node-max-entries 1", "XADD t 1-1 a b", "XADD t 2-1 a b")
-    witness.replayed()
+    record.replayed()
     client.run("XTRIM t MINID ~ 2")
     client.run("XTRIM t MINID ~ 9")
-    assert witness.replayed() == ["XTRIM t MINID = 2-1", "XTRIM t MINID = 18446744073709551615-18446744073709551615"]
+    assert record.replayed() == ["XTRIM t MINID = 2-1", "XTRIM t MINID = 18446744073709551615-18446744073709551615"]
 
 
 def test_xreadgroup_is_replicated_as_xclaim(server: CommandServer, client: CommandClient, clock: ServerClock) -> None:
     fill(client, "XADD k 1-1 a b", "XADD k 2-1 a b", "XADD k 3-1 a b", "XGROUP CREATE k g 0")
-    witness = Witness(server)
+    record = Record(server)
     ms = clock.now_ms
     client.run("XREADGROUP GROUP g alice COUNT 1 STREAMS k >")
     client.run("XREADGROUP GROUP g alice COUNT 1 NOACK STREAMS k >")
     client.run("XREADGROUP GROUP g alice STREAMS k 0")
     client.run("XREADGROUP GROUP g bob BLOCK 5 STREAMS k 0")
-    assert witness.replayed() == [
+    assert record.replayed() == [
         "XGROUP CREATECONSUMER k g alice",
         f"XCLAIM k g alice 0 1-1 TIME {ms} RETRYCOUNT 1 FORCE JUSTID LASTID 1-1",
         "XGROUP SETID k g 1-1 ENTRIESREAD 1",
@@ -360,7 +360,7 @@ def test_xreadgroup_is_replicated_as_xclaim(server: CommandServer, client: Comma
     client.run("XCLAIM k g bob 0 3-1 FORCE")
     client.run("XDEL k 3-1")
     client.run("XCLAIM k g bob 0 3-1")
-    assert witness.replayed() == [
+    assert record.replayed() == [
         f"XCLAIM k g bob 0 1-1 TIME {ms - 5} RETRYCOUNT 3 FORCE JUSTID LASTID 2-1",
         "XGROUP SETID k g 3-1 ENTRIESREAD 2",
         "XDEL k 1-1",
@@ -372,7 +372,7 @@ def test_xreadgroup_is_replicated_as_xclaim(server: CommandServer, client: Comma
 
 
 def test_events_of_stream_commands(server: CommandServer, client: CommandClient) -> None:
-    witness = Witness(server)
+    record = Record(server)
     for command in (
         "XADD k 1-1 a b", "XADD k MAXLEN 1 2-1 a b", "XTRIM k MAXLEN 1", "XDEL k 2-1", "XDEL k 2-1", "XTRIM k MAXLEN 0",
         "XADD k 3-1 a b", "XTRIM k MAXLEN 0", "XSETID k 4-1", "XGROUP CREATE k g 0", "XGROUP SETID k g $",
@@ -380,7 +380,7 @@ def test_events_of_stream_commands(server: CommandServer, client: CommandClient)
         "XACK k g 5-1", "XGROUP DESTROY k g",
     ):  # fmt: skip
         client.run(command)
-    assert witness.events() == [
+    assert record.events() == [
         "xadd k", "xadd k", "xtrim k", "xdel k", "xadd k", "xtrim k", "xsetid k", "xgroup-create k", "xgroup-setid k",
         "xgroup-createconsumer k", "xgroup-delconsumer k", "xadd k", "xgroup-createconsumer k", "xgroup-destroy k",
     ]  # fmt: skip
@@ -412,7 +412,7 @@ COMMANDS = st.one_of(
 @given(st.lists(st.tuples(st.integers(0, 2), COMMANDS), max_size=50))
 def test_replicated_stream_commands_give_the_same_stream_and_groups(steps: list[tuple[int, str]]) -> None:
     server = CommandServer()
-    witness = Witness(server)
+    record = Record(server)
     clients = [server.client() for _ in range(3)]
     clients[0].run("CONFIG SET stream-node-max-entries 3")
     clients[0].run("XGROUP CREATE k g 0 MKSTREAM")
@@ -422,7 +422,7 @@ def test_replicated_stream_commands_give_the_same_stream_and_groups(steps: list[
     other = CommandServer()
     other.advance(1)
     other.client().run("CONFIG SET stream-node-max-entries 3")
-    twin = replay(other, witness.log.commands)
+    twin = replay(other, record.log.commands)
     reader = server.client()
     for command in ("XRANGE k - +", "XPENDING k g - + 100", "XREVRANGE k + - COUNT 3"):
         assert twin.run(command) == reader.run(command)

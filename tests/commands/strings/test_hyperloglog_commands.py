@@ -27,8 +27,7 @@ def test_pfadd_reports_changes(client: CommandClient, record: Record) -> None:
 
 def test_pfcount_is_replicated_only_when_it_updates_the_cached_count(client: CommandClient, record: Record) -> None:
     client.run("PFADD h a b c")
-    record.replayed()
-    record.events()
+    record.forget()
     record.modified()
     assert client.run("PFCOUNT h") == b":3\r\n"
     assert record.replayed() == ["PFCOUNT h"]

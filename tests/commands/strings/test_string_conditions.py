@@ -7,7 +7,7 @@ import pytest
 from miniredis.formats.xxh3 import digest_text
 
 from commands.conftest import CommandClient, ServerClock
-from commands.witness import Witness
+from commands.recording import Record
 
 HELLO = "b6acb9d84a38ff74"
 
@@ -44,7 +44,7 @@ def test_digest_replies_with_the_digest_of_a_string(client: CommandClient) -> No
     assert client.run("DIGEST l").startswith(b"-WRONGTYPE")
 
 
-def test_set_ifeq_ifne_ifdeq_and_ifdne(client: CommandClient, witness: Witness) -> None:
+def test_set_ifeq_ifne_ifdeq_and_ifdne(client: CommandClient, record: Record) -> None:
     assert client.run("SET k a IFEQ a") == b"$-1\r\n"
     assert client.run(f"SET k a IFDEQ {HELLO}") == b"$-1\r\n"
     assert client.run("SET k a IFNE a") == b"+OK\r\n"
@@ -56,16 +56,15 @@ def test_set_ifeq_ifne_ifdeq_and_ifdne(client: CommandClient, witness: Witness) 
     assert client.run("SET none c IFDEQ 12") == b"$-1\r\n"
     assert client.run("SET k c IFEQ c NX") == b"$-1\r\n"
     assert client.run("SET none c IFNE a XX") == b"$-1\r\n"
-    assert [each.split(" PXAT")[0] for each in witness.replayed()] == ["SET k a", "SET k b", "SET k c"]
+    assert [each.split(" PXAT")[0] for each in record.replayed()] == ["SET k a", "SET k b", "SET k c"]
     client.run("RPUSH l a")
     assert client.run("SET l a IFNE a").startswith(b"-WRONGTYPE")
 
 
-def test_delex_ifeq_ifne_ifdeq_and_ifdne(client: CommandClient, witness: Witness) -> None:
+def test_delex_ifeq_ifne_ifdeq_and_ifdne(client: CommandClient, record: Record) -> None:
     client(b"SET", b"k", b"Hello world")
     client.run("RPUSH l a")
-    witness.commands()
-    witness.events()
+    record.forget()
     assert client.run("DELEX k IFEQ a") == b":0\r\n"
     assert client.run(f"DELEX k IFDNE {HELLO}") == b":0\r\n"
     assert client.run(f"DELEX k ifdeq {HELLO}") == b":1\r\n"
@@ -75,13 +74,13 @@ def test_delex_ifeq_ifne_ifdeq_and_ifdne(client: CommandClient, witness: Witness
     assert client.run("DELEX l") == b":0\r\n"
     assert client.run("DELEX k IFEQ") == b"-ERR wrong number of arguments for 'delex' command\r\n"
     assert client.run("DELEX k X a") == b":0\r\n"
-    assert witness.replayed() == ["DEL k", "DEL l"]
-    assert witness.events() == ["del k", "del l"]
+    assert record.replayed() == ["DEL k", "DEL l"]
+    assert record.events() == ["del k", "del l"]
     client.run("SET k a")
     assert client.run("DELEX k X a") == b"-ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE\r\n"
 
 
-def test_increx_keeps_a_counter_within_its_bounds(client: CommandClient, witness: Witness) -> None:
+def test_increx_keeps_a_counter_within_its_bounds(client: CommandClient, record: Record) -> None:
     assert client.run("INCREX n") == b"*2\r\n:1\r\n:1\r\n"
     assert client.run("INCREX n BYINT 98") == b"*2\r\n:99\r\n:98\r\n"
     assert client.run("INCREX n BYINT 5 UBOUND 100 EX 10") == b"*2\r\n:99\r\n:0\r\n"
@@ -91,8 +90,8 @@ def test_increx_keeps_a_counter_within_its_bounds(client: CommandClient, witness
     assert client.run("INCREX n BYINT -9223372036854775807") == b"*2\r\n:-3\r\n:0\r\n"
     assert client.run("INCREX none BYINT 5 UBOUND 1") == b"*2\r\n:0\r\n:0\r\n"
     assert client.run("EXISTS none") == b":0\r\n"
-    assert witness.replayed() == ["SET n 1 KEEPTTL", "SET n 99 KEEPTTL", "SET n 100 KEEPTTL", "SET n -3 KEEPTTL"]
-    assert witness.events() == ["incrby n"] * 4
+    assert record.replayed() == ["SET n 1 KEEPTTL", "SET n 99 KEEPTTL", "SET n 100 KEEPTTL", "SET n -3 KEEPTTL"]
+    assert record.events() == ["incrby n"] * 4
 
 
 def test_increx_byfloat(client: CommandClient) -> None:
@@ -120,7 +119,7 @@ def test_increx_accepts_infinite_bounds_but_no_infinite_result(client: CommandCl
 
 
 def test_increx_enx_sets_an_expiry_only_when_there_is_none(
-    client: CommandClient, clock: ServerClock, witness: Witness
+    client: CommandClient, clock: ServerClock, record: Record
 ) -> None:
     client.run("INCREX n EX 60 ENX")
     clock.advance(20)
@@ -130,16 +129,16 @@ def test_increx_enx_sets_an_expiry_only_when_there_is_none(
     assert client.run("TTL n") == b":60\r\n"
     client.run("INCREX n PERSIST")
     assert client.run("TTL n") == b":-1\r\n"
-    assert witness.events() == ["incrby n", "expire n", "incrby n", "incrby n", "expire n", "incrby n", "persist n"]
+    assert record.events() == ["incrby n", "expire n", "incrby n", "incrby n", "expire n", "incrby n", "persist n"]
 
 
-def test_increx_with_a_past_expiry_deletes_the_counter(client: CommandClient, witness: Witness) -> None:
+def test_increx_with_a_past_expiry_deletes_the_counter(client: CommandClient, record: Record) -> None:
     client.run("SET n 5")
     assert client.run("INCREX n EXAT 1") == b"*2\r\n:6\r\n:1\r\n"
     assert client.run("INCREX n EXAT 1") == b"*2\r\n:1\r\n:1\r\n"
     assert client.run("EXISTS n") == b":0\r\n"
-    assert witness.events() == ["set n", "del n"]
-    assert witness.replayed() == ["SET n 5", "DEL n"]
+    assert record.events() == ["set n", "del n"]
+    assert record.replayed() == ["SET n 5", "DEL n"]
 
 
 @pytest.mark.parametrize(

@@ -199,8 +199,7 @@ def test_an_expired_key_is_deleted_before_it_is_set_again(
 ) -> None:
     client.run("SET k v PX 10")
     clock.advance(1)
-    record.events()
-    record.replayed()
+    record.forget()
     client.run(command)
     assert record.events()[:2] == ["expired k", "set k"]
     assert record.replayed()[0] == "DEL k"

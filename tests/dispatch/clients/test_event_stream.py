@@ -9,7 +9,7 @@ from miniredis.dispatch.gates import GATE_CLUSTER
 from miniredis.dispatch.sinks import LogSink
 
 from commands.conftest import CommandServer
-from commands.witness import attach_log
+from commands.recording import attach_log
 
 
 class Transactions(LogSink):

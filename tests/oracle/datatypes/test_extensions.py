@@ -9,7 +9,7 @@ import pytest
 from keyspace.saving import saved
 
 from commands.conftest import CommandServer
-from commands.witness import Witness
+from commands.recording import Record
 from oracle.comparison import Peer
 
 MEMBERS = b"*2\r\n$1\r\na\r\n$1\r\nb\r\n"
@@ -34,10 +34,10 @@ def fill(server: CommandServer):
 
 def test_a_real_server_runs_the_replicated_commands_in_a_transaction(real) -> None:
     server = CommandServer()
-    witness = Witness(server)
+    record = Record(server)
     fill(server)
     real(b"MULTI")
-    for argv in witness.commands():
+    for argv in record.log.commands:
         real(*argv)
     assert real(b"EXEC") == b"*4\r\n:2\r\n:0\r\n:0\r\n:0\r\n"
     assert real(b"ZRANGE", b"z", b"0", b"-1") == MEMBERS
@@ -60,9 +60,9 @@ def test_a_real_server_loads_the_snapshot(real) -> None:
 
 def test_a_real_server_keeps_a_path_hash_as_a_flat_hash(real) -> None:
     server = CommandServer()
-    witness = Witness(server)
+    record = Record(server)
     for command in ("PHSET r app FIELDS 2 a 1 b 2", "PHSET r api FIELDS 1 a 3", "PHPATHDEL r app"):
         server.client().run(command)
-    for argv in witness.commands():
+    for argv in record.log.commands:
         assert not real(*argv).startswith(b"-")
     assert real(b"HGETALL", b"r") == b"*2\r\n$6\r\n3:apia\r\n$1\r\n3\r\n"

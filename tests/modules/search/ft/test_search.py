@@ -18,7 +18,7 @@ from miniredis.resp.replies import MapReply
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call, serving
 
-from commands.witness import Recorded, attach_log
+from commands.recording import Recorded, attach_log
 
 
 @pytest.fixture

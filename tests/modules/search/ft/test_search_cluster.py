@@ -17,8 +17,8 @@ from miniredis.testing.faults import DELAY, ERROR, FaultRule
 from modules.searching_cluster import SearchingCluster
 from modules.servers import call
 
+from commands.recording import Recorded, attach_log
 from commands.replies import parsed
-from commands.witness import Recorded, attach_log
 
 
 @pytest.fixture(scope="module")

@@ -7,7 +7,7 @@ import pytest
 from miniredis.testing.memory import MemoryClient
 from modules.servers import call
 
-from commands.witness import Recorded, attach_log
+from commands.recording import Recorded, attach_log
 
 
 def found(client: MemoryClient, index: str, query: str) -> list[bytes]:
