@@ -55,12 +55,12 @@ def build_native(name: str, folder: Path) -> ModuleType:
     """Import a new copy of NAME.c from `folder`; `make sanitize` has built it already."""
     built = os.environ.get("MINIREDIS_NATIVE_FOLDER")
     library = Path(built, _file_name(name)) if built else _kept_library(name)
-    return load_native(Path(shutil.copy(library, folder)))
+    return import_file(Path(shutil.copy(library, folder)))
 
 
-def load_native(library: Path) -> ModuleType:
-    """Import a compiled extension module."""
-    spec = importlib.util.spec_from_file_location(library.name.partition(".")[0], library)
+def import_file(path: Path) -> ModuleType:
+    """Import a compiled extension module or a script."""
+    spec = importlib.util.spec_from_file_location(path.name.partition(".")[0], path)
     assert spec is not None and spec.loader is not None
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)

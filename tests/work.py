@@ -49,14 +49,21 @@ def executed_lines(call: Callable[[], object]) -> int:
     return counter.lines
 
 
-def allocated_bytes(call: Callable[[], object]) -> int:
-    """The most memory that `call` has allocated at one time."""
+@contextmanager
+def tracing_memory() -> Iterator[Callable[[], tuple[int, int]]]:
+    """Yields a function that returns the bytes that are allocated now, and the most at one time."""
     tracemalloc.start()
     try:
-        call()
-        return tracemalloc.get_traced_memory()[1]
+        yield tracemalloc.get_traced_memory
     finally:
         tracemalloc.stop()
+
+
+def allocated_bytes(call: Callable[[], object]) -> int:
+    """The most memory that `call` has allocated at one time."""
+    with tracing_memory() as traced:
+        call()
+        return traced()[1]
 
 
 def assert_lines_at_most(times: float, larger: Callable[[], object], smaller: Callable[[], object]) -> None:

@@ -12,12 +12,12 @@ from twisted.internet.defer import Deferred, succeed
 from twisted.internet.task import Clock
 from twisted.python.failure import Failure
 
+from config.building import config_of
 from miniredis.app.programs.cluster_forming import Access, Forming, FormingFailed, count_primaries
 from miniredis.app.programs.local_cluster import POLL_S, LocalCluster, access_of, node_config
 from miniredis.app.programs.options import Start
 from miniredis.cluster.migration.moving import NotConnected, Replies, Target, TargetLinks
 from miniredis.config.config import Config
-from miniredis.config.reader import read_lines
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 
@@ -232,15 +232,9 @@ def test_nodes_inherit_the_directives_of_the_parent() -> None:
     assert b"cluster-local" not in text
 
 
-def loaded(text: bytes) -> Config:
-    config = Config()
-    config.load(read_lines(text))
-    return config
-
-
 def test_nodes_get_users_renamed_commands_modules_and_their_directives() -> None:
     lines = b'user ann on ">a b" ~* +get\nuser bob off\nrename-command KEYS ""\nloadmodule shop a\nshop.limit 5\n'
-    theirs = loaded(node_config(loaded(lines)))
+    theirs = config_of(node_config(config_of(lines)))
     assert theirs.lines("user") == [[b"ann", b"on", b">a b", b"~*", b"+get"], [b"bob", b"off"]]
     assert theirs.lines("rename-command") == [[b"KEYS", b""]]
     assert theirs.lines("loadmodule") == [[b"shop", b"a"]]
@@ -248,9 +242,9 @@ def test_nodes_get_users_renamed_commands_modules_and_their_directives() -> None
 
 
 def test_nodes_find_the_files_that_the_parent_was_given(tmp_path: Path) -> None:
-    config = loaded(b"loadmodule shop.py a\naclfile users.acl\ntls-cert-file a.crt\ncluster-config-file own.conf\n")
+    config = config_of(b"loadmodule shop.py a\naclfile users.acl\ntls-cert-file a.crt\ncluster-config-file own.conf\n")
     config.assign("dir", os.fsencode(tmp_path))
-    theirs = loaded(node_config(config))
+    theirs = config_of(node_config(config))
     assert theirs.lines("loadmodule") == [[os.fsencode(tmp_path / "shop.py"), b"a"]]
     assert theirs.string("aclfile") == str(tmp_path / "users.acl")
     assert theirs.string("tls-cert-file") == str(tmp_path / "a.crt")
@@ -280,17 +274,17 @@ def test_each_node_has_its_own_further_ports(monkeypatch: pytest.MonkeyPatch, tm
     ],
 )
 def test_the_parent_and_the_replicas_log_in_with_the_configured_password(lines: bytes, login: list[bytes]) -> None:
-    assert access_of(loaded(lines)).login == login
-    assert loaded(node_config(loaded(lines))).text("masterauth") == b"".join(login[-1:])
+    assert access_of(config_of(lines)).login == login
+    assert config_of(node_config(config_of(lines))).text("masterauth") == b"".join(login[-1:])
 
 
 def test_nodes_with_a_password_form_a_cluster() -> None:
     joined = MemoryCluster()
     for _ in range(3):
         joined.add().call("CONFIG", "SET", "requirepass", "a")
-    assert form(joined, access_of(loaded(b"requirepass a"))) == [None]
+    assert form(joined, access_of(config_of(b"requirepass a"))) == [None]
 
 
 def test_the_parent_uses_renamed_commands_and_the_port_of_the_bus() -> None:
-    access = access_of(loaded(b"rename-command cluster c2\ncluster-port 9000"))
+    access = access_of(config_of(b"rename-command cluster c2\ncluster-port 9000"))
     assert (access.renamed, access.bus_port) == ({b"CLUSTER": b"c2"}, 9000)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 import inspect
 import re
 from pathlib import Path
@@ -16,19 +15,12 @@ from miniredis.client.facts import facts_of
 from miniredis.client.methods import AllNodesMethods, Methods, OneNodeMethods
 from miniredis.client.values import words_of
 from miniredis.commands.declaration import Command
+from native_build import import_file
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 
 
-def load_generator() -> Any:
-    spec = importlib.util.spec_from_file_location("client_methods", ROOT / "tools" / "client_methods.py")
-    assert spec is not None and spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
-
-
-generator = load_generator()
+generator = import_file(ROOT / "tools" / "client_methods.py")
 COMMANDS: dict[str, Command] = {generator.method_name(command): command for command in generator.commands()}
 
 

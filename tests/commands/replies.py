@@ -15,3 +15,12 @@ def parsed(reply: bytes):
     parser = ReplyParser()
     parser.feed(reply)
     return parser.next()
+
+
+def scanned(client, command: str) -> list[bytes]:
+    """All items of a whole round of a command like SCAN; `{}` stands for the cursor."""
+    cursor, found = parsed(client.run(command.format(0)))
+    while cursor != b"0":
+        cursor, more = parsed(client.run(command.format(int(cursor))))
+        found += more
+    return found

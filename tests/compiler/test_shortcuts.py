@@ -20,7 +20,7 @@ import pytest
 from mypyc.build import include_dir
 from mypyc.common import RUNTIME_C_FILES
 
-from native_build import COMPILER, SOURCES, load_native
+from native_build import COMPILER, SOURCES, import_file
 
 pytestmark = pytest.mark.external
 
@@ -35,7 +35,7 @@ def calls(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
     library = folder / f"shortcut_calls{sysconfig.get_config_var('EXT_SUFFIX')}"
     includes = [f"-I{path}" for path in (sysconfig.get_paths()["include"], include_dir(), SOURCES / "common")]
     subprocess.run([*COMPILER, "-shared", "-fPIC", *includes, source, runtime, "-o", library], check=True)
-    return load_native(library)
+    return import_file(library)
 
 
 def outcome(function: Callable[..., object], *arguments: object) -> object:

@@ -4,17 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from config.building import config_of
 from miniredis.config.config import Config, SetFailed
 from miniredis.config.directive import Directive
-from miniredis.config.reader import ConfigError, read_lines
+from miniredis.config.reader import ConfigError
 from miniredis.config.values import Flag, Integer, Refused
 from miniredis.datatypes.limits import EncodingLimits
-
-
-def loaded(text: bytes, sentinel: bool = False) -> Config:
-    config = Config(sentinel)
-    config.load(read_lines(text, "test.conf"))
-    return config
 
 
 def failure(config: Config, *pairs: tuple[bytes, bytes], local: bool = False) -> bytes:
@@ -25,12 +20,12 @@ def failure(config: Config, *pairs: tuple[bytes, bytes], local: bool = False) ->
 
 def start_error(text: bytes) -> ConfigError:
     with pytest.raises(ConfigError) as wrong:
-        loaded(text)
+        config_of(text)
     return wrong.value
 
 
 def test_values_are_returned_by_type() -> None:
-    config = loaded(
+    config = config_of(
         b"hz 20\nappendonly yes\nmaxmemory 1gb\nbind 127.0.0.1 -::1\nsave 60 5\nrequirepass 'a b'\n"
         b"user alice on\nuser bob off\nclient-output-buffer-limit normal 1 2 3\nmaxmemory-clients 5%\nloglevel DEBUG\n"
     )
@@ -53,7 +48,7 @@ def test_values_are_returned_by_type() -> None:
 
 
 def test_a_sentinel_has_its_own_defaults() -> None:
-    config = loaded(b"sentinel monitor m 127.0.0.1 1 2\nsentinel auth-pass m x\n", sentinel=True)
+    config = config_of(b"sentinel monitor m 127.0.0.1 1 2\nsentinel auth-pass m x\n", sentinel=True)
     assert config.int("port") == 26379
     assert not config.flag("protected-mode")
     assert config.save_points() == []
@@ -87,7 +82,7 @@ def test_config_get_shows_aliases() -> None:
 
 
 def test_config_get_patterns_hide_test_directives_and_file_directives() -> None:
-    config = loaded(b"user alice on\n")
+    config = config_of(b"user alice on\n")
     assert config.get([b"key-load*"]) == []
     assert config.get([b"key-load-delay"]) == [(b"key-load-delay", b"0")]
     assert config.get([b"user"]) == config.get([b"use[r]"]) == []
@@ -132,9 +127,9 @@ def test_config_set_changes_nothing_when_one_value_is_refused(
 
 
 def test_config_set_of_a_protected_value_needs_permission() -> None:
-    assert b"protected" in failure(loaded(b"enable-protected-configs local\n"), (b"dir", b"x"))
+    assert b"protected" in failure(config_of(b"enable-protected-configs local\n"), (b"dir", b"x"))
     for text, local in ((b"enable-protected-configs yes\n", False), (b"enable-protected-configs local\n", True)):
-        config = loaded(text)
+        config = config_of(text)
         config.set_many([(b"dir", b"x")], local)
         assert config.text("dir") == b"x"
 
@@ -204,7 +199,7 @@ def test_assign_changes_any_value() -> None:
 
 
 def test_encoding_limits_follow_the_configuration() -> None:
-    config = loaded(b"zset-max-ziplist-entries 7\n")
+    config = config_of(b"zset-max-ziplist-entries 7\n")
     limits = EncodingLimits()
     before = vars(limits).copy() if hasattr(limits, "__dict__") else {}
     limits.follow(Config())
@@ -231,12 +226,12 @@ def test_modules_can_add_and_remove_directives() -> None:
 
 
 def test_the_last_line_wins_except_for_cumulative_directives() -> None:
-    config = loaded(b"hz 20\nsave 60 1\nhz 30\nsave 30 2\nclient-output-buffer-limit normal 1 1 1\n")
+    config = config_of(b"hz 20\nsave 60 1\nhz 30\nsave 30 2\nclient-output-buffer-limit normal 1 1 1\n")
     assert config.int("hz") == 30
     assert config.save_points() == [(60, 1), (30, 2)]
     assert config.output_limits()[1] == (268435456, 67108864, 60)
-    assert loaded(b"save 60 1\nsave ''\n").save_points() == []
-    assert loaded(b"save 60 1\nsave\nsave '3 4 5 6'\n").save_points() == [(3, 4), (5, 6)]
+    assert config_of(b"save 60 1\nsave ''\n").save_points() == []
+    assert config_of(b"save 60 1\nsave\nsave '3 4 5 6'\n").save_points() == [(3, 4), (5, 6)]
 
 
 @pytest.mark.parametrize(
@@ -268,7 +263,7 @@ def test_replicaof_is_refused_in_cluster_mode() -> None:
 
 
 def test_an_error_about_a_line_is_given_its_file_and_number() -> None:
-    config = loaded(b"port 7000\nuser ann on\n")
+    config = config_of(b"port 7000\nuser ann on\n")
     found = config.located(ConfigError("", 0, b"user ann", b"wrong"))
     assert (found.where, found.number, found.reason) == ("test.conf", 2, b"wrong")
     elsewhere = ConfigError("", 0, b"user bob", b"wrong")

@@ -7,33 +7,20 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from config.building import loaded, no_files, values
 from miniredis.config.config import Config
 from miniredis.config.directive import Directive
 from miniredis.config.directives import all_directives
-from miniredis.config.reader import FindFiles, expand_includes, read_lines
+from miniredis.config.reader import FindFiles
 from miniredis.config.rewriter import rewrite, written_word
 from miniredis.config.values import Integer, Refused
 from miniredis.resp.quoting import split_arguments
-
-
-def no_files(pattern: bytes) -> list[tuple[str, bytes]]:
-    return []
-
-
-def loaded(text: bytes, find_files: FindFiles = no_files, sentinel: bool = False) -> Config:
-    config = Config(sentinel)
-    config.load(expand_includes(read_lines(text), find_files))
-    return config
 
 
 def rewritten(text: bytes, *pairs: tuple[bytes, bytes], find_files: FindFiles = no_files) -> bytes:
     config = loaded(text, find_files)
     config.set_many(list(pairs))
     return rewrite(text, config, find_files)
-
-
-def values(config: Config) -> dict[str, object]:
-    return {directive.name: config.value(directive.name) for directive in config.directives()}
 
 
 def test_an_unchanged_configuration_is_not_rewritten() -> None:

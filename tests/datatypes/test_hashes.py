@@ -7,6 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from datatypes.scanning import scanned
 from miniredis.datatypes.flat_forms import FLAT_LIMIT
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.item_packs import ITEM_LIMIT
@@ -169,11 +170,7 @@ def test_any_sequence_of_actions_on_a_hash_agrees_with_a_dict(steps: list[tuple[
 @pytest.mark.parametrize("count", [0, 5, 100, 1000])
 def test_a_scan_returns_every_field(count: int) -> None:
     value = hash_of(count)
-    cursor, found = value.scan(0, 10)
-    while cursor:
-        cursor, more = value.scan(cursor, 10)
-        found.extend(more)
-    assert sorted(found) == sorted(value.fields())
+    assert sorted(scanned(value, 10)) == sorted(value.fields())
 
 
 @pytest.mark.medium_after_first
@@ -303,12 +300,7 @@ def test_hidden_fields_are_stored_but_not_returned(count: int) -> None:
     random = Random(1)
     assert {value.random_field(random) for _ in range(100)} == set(left)
     assert sorted(value.random_fields(random, 5)) == sorted(left)
-    found: list[bytes] = []
-    cursor, found = value.scan(0, 100)
-    while cursor:
-        cursor, more = value.scan(cursor, 100)
-        found.extend(more)
-    assert sorted(found) == sorted(left)
+    assert sorted(scanned(value, 100)) == sorted(left)
     assert not value.delete(b"field:0")
     assert value.stored_size() == count - 1
     assert value.set(b"field:1", b"back")

@@ -7,6 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from datatypes.scanning import scanned
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import IS_FLAT
@@ -200,11 +201,7 @@ def test_any_sequence_of_actions_on_a_set_agrees_with_a_python_set(steps: list[t
 @pytest.mark.parametrize("members", SIZES)
 def test_a_scan_returns_every_member(members: list[bytes]) -> None:
     value = set_of(members)
-    cursor, found = value.scan(0, 10)
-    while cursor:
-        cursor, more = value.scan(cursor, 10)
-        found.extend(more)
-    assert sorted(found) == sorted(members)
+    assert sorted(scanned(value, 10)) == sorted(members)
 
 
 @pytest.mark.parametrize("members", SIZES[:4])
@@ -346,13 +343,7 @@ def expiring_set(count: int, due: int) -> ExpiringSet:
 def test_hidden_members_are_neither_scanned_nor_chosen(count: int) -> None:
     value = expiring_set(count, count - 2)
     shown = set(numbers(count, b"m")[-2:])
-    found: list[bytes] = []
-    cursor, some = value.scan(0, 10)
-    found += some
-    while cursor:
-        cursor, some = value.scan(cursor, 10)
-        found += some
-    assert set(found) == shown
+    assert set(scanned(value, 10)) == shown
     random = Random(1)
     assert {value.random_member(random) for _ in range(50)} == shown
     value.show_hidden()

@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from datatypes.scanning import scanned
 from miniredis.datatypes.records import ADDED, END, REPLACED_BYTES, REPLACED_OBJECT
 from miniredis.datatypes.table import Table, position_of
 
@@ -17,16 +18,6 @@ def filled(count: int) -> Table:
     for number in range(count):
         table.set(b"key:%d" % number, number)
     return table
-
-
-def scan_all(table: Table, count: int) -> list[bytes]:
-    found: list[bytes] = []
-    cursor, keys = table.scan(0, count)
-    found.extend(keys)
-    while cursor:
-        cursor, keys = table.scan(cursor, count)
-        found.extend(keys)
-    return found
 
 
 def test_get_set_pop_and_contains_work_as_in_a_dict() -> None:
@@ -118,7 +109,7 @@ def test_memory_grows_with_the_entries() -> None:
 def test_a_scan_of_an_unchanged_table_returns_every_key_once(count: int) -> None:
     for size in (0, 1, 42, 43, 3000):
         table = filled(size)
-        assert sorted(scan_all(table, count)) == sorted(table.keys())
+        assert sorted(scanned(table, count)) == sorted(table.keys())
 
 
 def test_a_scan_call_returns_the_requested_number_of_keys() -> None:
@@ -145,7 +136,7 @@ def test_a_scan_continues_from_any_cursor() -> None:
 
 
 def test_a_scan_with_count_0_returns_at_least_one_key() -> None:
-    assert sorted(scan_all(filled(200), 0)) == sorted(filled(200).keys())
+    assert sorted(scanned(filled(200), 0)) == sorted(filled(200).keys())
 
 
 @pytest.mark.parametrize("seed", range(8))
@@ -264,7 +255,7 @@ def test_keys_with_close_positions_are_stored_and_scanned() -> None:
     keys = [key for key in (b"%d" % number for number in range(40_000)) if position_of(key) < END // 100]
     table.set_all(keys, [1] * len(keys))
     table._check()
-    assert sorted(scan_all(table, 5)) == sorted(keys)
+    assert sorted(scanned(table, 5)) == sorted(keys)
 
 
 @pytest.mark.parametrize("count", [0, 1, 40, 41, 1000, 5000])

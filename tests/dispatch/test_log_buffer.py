@@ -2,10 +2,10 @@
 
 import pytest
 
-from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.formats.aof import encode_command
 from miniredis.keyspace.write_record import Replay
+from replication.world import SilentPort
 
 from commands.recording import attach_log
 
@@ -15,15 +15,6 @@ class UnheldLog(LogBuffer):
 
     def settle(self) -> None:
         self.release(self.appended)
-
-
-class NotedPort(ClientConnection):
-    def __init__(self) -> None:
-        super().__init__()
-        self.woken = 0
-
-    def wake(self) -> None:
-        self.woken += 1
 
 
 def test_select_is_logged_before_the_first_command_of_a_database() -> None:
@@ -51,7 +42,7 @@ def test_a_block_is_logged_as_a_transaction() -> None:
 
 def test_output_is_held_until_the_log_before_it_is_released() -> None:
     log = LogBuffer()
-    first, second = NotedPort(), NotedPort()
+    first, second = SilentPort(), SilentPort()
     assert not log.is_behind()
     log.append(0, [b"DEL", b"a"], None)
     log.hold(first)

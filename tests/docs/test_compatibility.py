@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
 
@@ -39,11 +40,8 @@ DIRECTIVES = {directive.name: directive for directive in all_directives()}
 
 
 def ask(server: ServerProcess, *words: bytes) -> object:
-    connection = server.connect()
-    try:
+    with closing(server.connect()) as connection:
         return parse(connection(*words))
-    finally:
-        connection.close()
 
 
 def command_names(reply: object) -> set[str]:
@@ -85,12 +83,9 @@ def test_the_command_list_equals_that_of_a_live_valkey(valkey: ServerProcess, va
 
 def test_the_directive_list_equals_that_of_live_servers(valkey: ServerProcess) -> None:
     assert directive_names(valkey) == set(VALKEY_DIRECTIVES.split())
-    redis = redis8_server()
-    try:
+    with redis8_server() as redis:
         of_its_module = {"vset-force-single-threaded-execution"}
         assert directive_names(redis) - directive_names(valkey) - of_its_module == set(REDIS_DIRECTIVES.split())
-    finally:
-        redis.remove()
 
 
 def test_every_command_of_valkey_has_a_state() -> None:
@@ -136,15 +131,12 @@ def debug_subcommands(server: ServerProcess) -> set[str]:
 
 
 def test_missing_debug_subcommands_are_listed(valkey: ServerProcess) -> None:
-    redis = redis8_server()
-    command = [sys.executable, "-c", OURS, *PLAIN_OPTIONS, "--enable-debug-command", "yes"]
-    ours = ServerProcess(command, env={**os.environ, "PYTHONPATH": str(ROOT)})
-    try:
+    with redis8_server() as redis:
+        command = [sys.executable, "-c", OURS, *PLAIN_OPTIONS, "--enable-debug-command", "yes"]
+        ours = ServerProcess(command, env={**os.environ, "PYTHONPATH": str(ROOT)})
         ours.wait_ready()
         subcommands = debug_subcommands(redis) | debug_subcommands(valkey)
         assert subcommands - debug_subcommands(ours) == set(DEBUG_ABSENT.split())
-    finally:
-        redis.remove()
         ours.remove()
 
 

@@ -261,11 +261,8 @@ def test_a_log_that_grows_over_many_starts_is_rewritten(tmp_path: Path) -> None:
 def test_a_server_starts_in_a_folder_that_another_program_has_locked(tmp_path: Path) -> None:
     lock = Folder(str(tmp_path)).lock_data(LockMode.EXCLUSIVE)
     words = ["--dir", str(tmp_path), "--port", "{port}", "--bind", "127.0.0.1"]
-    server = ServerProcess([*SERVER, *words], env=ENVIRONMENT)
-    try:
+    with ServerProcess([*SERVER, *words], env=ENVIRONMENT) as server:
         server.wait_ready()
-    finally:
-        server.remove()
         os.close(lock)
 
 
@@ -273,11 +270,8 @@ def test_redis_loads_the_snapshot_of_the_last_close(tmp_path: Path) -> None:
     for value in ("first", "second"):
         with miniredis.open(tmp_path) as db:
             db.client().set("key", value)
-    server = redis8_server("--dir", str(tmp_path))
-    try:
+    with redis8_server("--dir", str(tmp_path)) as server:
         assert server.connect()(b"GET", b"key") == b"$6\r\nsecond\r\n"
-    finally:
-        server.remove()
 
 
 def test_an_ordinary_server_and_open_exclude_each_other_and_share_the_data(tmp_path: Path) -> None:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from keyspace.saving import as_commands
 from miniredis.datatypes.arrays import MAX_INDEX, NO_CURSOR, ArrayValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_values import build_registry
-from miniredis.formats.registry import CommandSink
 
 REGISTRY = build_registry(EncodingLimits())
 CODE = 28
@@ -27,14 +27,6 @@ def loaded(data):
     loader = REGISTRY.loader(CODE, 14)
     assert loader.advance(RdbSource(data), 1 << 20)
     return loader.value
-
-
-class Commands(CommandSink):
-    def __init__(self):
-        self.found = []
-
-    def command(self, arguments):
-        self.found.append(arguments)
 
 
 @pytest.mark.parametrize("cursor", [NO_CURSOR, 0, MAX_INDEX])
@@ -57,9 +49,7 @@ def test_the_digest_of_an_array_depends_on_the_indexes():
 
 def test_rewritten_commands_give_the_same_array():
     value = array_of({1: b"a", 5000: b"b"}, 5000)
-    commands = Commands()
-    REGISTRY.codec(value).replay(b"k", value, commands)
-    assert commands.found == [
+    assert as_commands(REGISTRY.codec(value), b"k", value) == [
         [b"ARMSET", b"k", b"1", b"a"],
         [b"ARMSET", b"k", b"5000", b"b"],
         [b"ARSEEK", b"k", b"5001"],

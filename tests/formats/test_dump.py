@@ -2,9 +2,9 @@
 
 import pytest
 
+from formats.payloads import sealed
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.formats.crc64 import crc64
 from miniredis.formats.dump import (
     dump_functions,
     dump_value,
@@ -16,11 +16,6 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_values import build_registry
 
 REGISTRY = build_registry(EncodingLimits())
-
-
-def seal(body: bytes, version: int = 10) -> bytes:
-    body += version.to_bytes(2, "little")
-    return body + crc64(body).to_bytes(8, "little")
 
 
 def test_a_string_is_dumped_as_in_redis() -> None:
@@ -49,9 +44,9 @@ def test_damaged_payloads_and_unknown_versions_are_refused() -> None:
     assert payload_version(payload[:5], REGISTRY) == -1
     assert payload_version(payload[:-1], REGISTRY) == -1
     assert payload_version(b"\x01" + payload[1:], REGISTRY) == -1
-    assert payload_version(seal(b"\0\1a", 18), REGISTRY) == -1
-    assert payload_version(seal(b"\0\1a", 82), REGISTRY) == -1
-    assert payload_version(seal(b"\0\1a", 6), REGISTRY) == 6
+    assert payload_version(sealed(b"\0\1a", 18), REGISTRY) == -1
+    assert payload_version(sealed(b"\0\1a", 82), REGISTRY) == -1
+    assert payload_version(sealed(b"\0\1a", 6), REGISTRY) == 6
 
 
 def test_a_payload_with_a_zero_checksum_is_accepted() -> None:
@@ -71,7 +66,7 @@ def test_a_registry_that_skips_checksums_accepts_a_wrong_one() -> None:
 
 @pytest.mark.parametrize("body", [b"", b"\0", b"\0\1ab", b"\2\0", b"\x63\1a"])
 def test_corrupt_values_are_refused(body: bytes) -> None:
-    payload = seal(body)
+    payload = sealed(body)
     with pytest.raises(FormatError):
         restore_value(REGISTRY, payload, payload_version(payload, REGISTRY))
 
@@ -88,4 +83,4 @@ def test_dumped_functions_are_restored() -> None:
         (b"\xf5\5a", "library payload"),
     ):
         with pytest.raises(FormatError, match=problem):
-            restore_functions(seal(body))
+            restore_functions(sealed(body))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from formats.payloads import sealed
 from keyspace.saving import load, saved
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats import rdb_file
@@ -76,11 +77,6 @@ def test_invalid_field_names_stored_with_a_hash_are_refused(names: bytes, reason
         load_body(b"\x1f" + text(b"a") + names)
 
 
-def payload(body: bytes, version: int) -> bytes:
-    body += version.to_bytes(2, "little")
-    return body + crc64(body).to_bytes(8, "little")
-
-
 @pytest.mark.parametrize(
     "body",
     [
@@ -91,14 +87,14 @@ def payload(body: bytes, version: int) -> bytes:
 )
 def test_a_payload_with_its_own_field_names_is_restored(body: bytes):
     client = MemoryServer().connect()
-    assert client.call(b"RESTORE", b"h", b"0", payload(body, 15)) == b"+OK\r\n"
+    assert client.call(b"RESTORE", b"h", b"0", sealed(body, 15)) == b"+OK\r\n"
     assert client.call(b"HGET", b"h", b"name") == b"$3\r\nAnn\r\n"
 
 
 def test_a_payload_that_refers_to_a_template_is_refused():
     client = MemoryServer().connect()
     body = b"\x20\x07" + text(b"42")
-    assert client.call(b"RESTORE", b"h", b"0", payload(body, 15)) == b"-ERR Bad data format\r\n"
+    assert client.call(b"RESTORE", b"h", b"0", sealed(body, 15)) == b"-ERR Bad data format\r\n"
 
 
 def stream(code: int, released: int = 0, producers: bytes = b"\0") -> bytes:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
+from keyspace.saving import as_commands
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
@@ -33,14 +34,6 @@ from miniredis.formats.registry import (
 
 REDIS = 12
 VALKEY = 80
-
-
-class Commands(CommandSink):
-    def __init__(self) -> None:
-        self.list: list[list[bytes]] = []
-
-    def command(self, arguments: list[bytes]) -> None:
-        self.list.append(arguments)
 
 
 def text(data: bytes) -> bytes:
@@ -624,9 +617,7 @@ def test_randomly_damaged_values_are_loaded_or_refused(limits: EncodingLimits, r
 
 def test_values_are_rewritten_as_commands(limits: EncodingLimits, registry: ValueRegistry) -> None:
     def replay(value: object) -> list[list[bytes]]:
-        sink = Commands()
-        registry.codec(value).replay(b"k", value, sink)
-        return sink.list
+        return as_commands(registry.codec(value), b"k", value)
 
     assert replay(b"v") == [[b"SET", b"k", b"v"]]
     assert replay(bytearray(b"v")) == [[b"SET", b"k", b"v"]]

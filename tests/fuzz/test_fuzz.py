@@ -11,11 +11,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from formats.payloads import sealed
 from fuzz.all_targets import TARGETS
 from fuzz.loop import Failed, Target, check, inputs, run_count
-from fuzz.values import REGISTRY, RESTORE, sealed, version_for
+from fuzz.values import REGISTRY, RESTORE, version_for
 from miniredis.formats.dump import payload_version, restore_value
 from miniredis.formats.errors import FormatError
+from work import tracing_memory
 
 #: The number of inputs for slow targets.
 FEWER = {"restore": 100, "rdb": 100, "calls": 100, "sketches": 100, "acl": 150, "config": 150, "lua": 150, "moves": 10}
@@ -45,20 +47,17 @@ def test_a_target_accepts_all_inputs_of_hypothesis(name: str, data: st.DataObjec
 
 @pytest.mark.medium
 def test_memory_of_a_restored_payload_is_proportional_to_its_size() -> None:
-    tracemalloc.start()
-    try:
+    with tracing_memory() as traced:
         for number, body in enumerate(inputs(RESTORE, 1)):
             if number == examples(150):
                 break
             payload = sealed(body, version_for(body))
             tracemalloc.reset_peak()
-            before = tracemalloc.get_traced_memory()[0]
+            before = traced()[0]
             with contextlib.suppress(FormatError):
                 restore_value(REGISTRY, payload, payload_version(payload, REGISTRY))
-            peak = tracemalloc.get_traced_memory()[1] - before
+            peak = traced()[1] - before
             assert peak < BASE_BYTES + BYTES_A_BYTE * len(payload), (peak, body)
-    finally:
-        tracemalloc.stop()
 
 
 def test_a_failure_is_kept_as_a_case(monkeypatch: pytest.MonkeyPatch, tmp_path: object) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 
+from config.building import loaded, no_files, values
 from fuzz.loop import Target
 from fuzz.reference import glob
 from fuzz.values import Server
@@ -18,8 +19,7 @@ from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.messages import NO_AGE, Fail, Gossip, Header, Message, Ping, Publish, Update, Vote
 from miniredis.cluster.protocol.nodes_file import BadNodesFile, load, own_id, render
 from miniredis.cluster.protocol.view import ClusterView
-from miniredis.config.config import Config
-from miniredis.config.reader import ConfigError, expand_includes, read_lines
+from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite
 from miniredis.data_folder.format_record import NewerFormat
 from miniredis.dispatch.acl.acl import AccessControl, AclError
@@ -35,20 +35,6 @@ from miniredis.testing.memory import MemoryServer
 from cluster.harness import MemoryCluster, quick_config
 
 # -- redis.conf
-
-
-def no_files(pattern: bytes) -> list[tuple[str, bytes]]:
-    return []
-
-
-def loaded(text: bytes) -> Config:
-    config = Config()
-    config.load(expand_includes(read_lines(text), no_files))
-    return config
-
-
-def values(config: Config) -> dict[str, object]:
-    return {directive.name: config.value(directive.name) for directive in config.directives()}
 
 
 def run_config(data: bytes) -> None:

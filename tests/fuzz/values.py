@@ -6,9 +6,9 @@ import struct
 from functools import cache
 
 from config.building import config_with
+from formats.payloads import sealed
 from fuzz.loop import Target
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.formats.crc64 import crc64
 from miniredis.formats.dump import FOOTER_SIZE, payload_version, restore_value
 from miniredis.formats.rdb_values import build_registry
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -185,11 +185,6 @@ def bodies() -> tuple[bytes, ...]:
             server.line(line)
         found.append(body(bulk(server.line("DUMP k"))))
     return (*found, *old_forms())
-
-
-def sealed(data: bytes, version: int) -> bytes:
-    data += version.to_bytes(2, "little")
-    return data + crc64(data).to_bytes(8, "little")
 
 
 def version_for(data: bytes) -> int:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from array import array
 from functools import cache
 
+from formats.payloads import sealed
 from fuzz.loop import Target
-from fuzz.values import Server, body, bulk, sealed
+from fuzz.values import Server, body, bulk
 from miniredis.datatypes.vectors.vector_index import VectorIndex
 
 NODES = 8

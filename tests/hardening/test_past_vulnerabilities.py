@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tracemalloc
 from collections.abc import Callable, Iterator
 from random import Random
 
@@ -13,7 +12,7 @@ from hypothesis import strategies as st
 from budget import nightly_except
 from miniredis.formats.crc64 import crc64
 from miniredis.testing.memory import MemoryClient, MemoryServer
-from work import assert_lines_at_most
+from work import assert_lines_at_most, tracing_memory
 
 BIG, SMALL = b"9223372036854775807", b"-9223372036854775808"
 
@@ -117,12 +116,9 @@ def test_extreme_numbers_get_a_reply_and_allocate_little_memory(
 ) -> None:
     fill(client)
     argv = [word.replace(b"BIG", BIG).replace(b"SMALL", SMALL) for word in request_line.split()]
-    tracemalloc.start()
-    try:
+    with tracing_memory() as traced:
         assert client.call(*argv).startswith(reply)
-        assert tracemalloc.get_traced_memory()[1] < 20_000_000
-    finally:
-        tracemalloc.stop()
+        assert traced()[1] < 20_000_000
 
 
 @settings(ONE_SERVER, max_examples=400)

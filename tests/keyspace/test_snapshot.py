@@ -6,6 +6,7 @@ from random import Random
 
 import pytest
 
+from keyspace.saving import feed_whole
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.hashes import HashValue
 from miniredis.formats.codecs.set_codec import TYPE_EXPIRY
@@ -85,11 +86,7 @@ def test_a_snapshot_is_loaded_in_steps() -> None:
 def load(data: bytes, target: Keyspace, drop_expired: bool = True, refuse: bool = False) -> SnapshotLoader:
     loader = SnapshotLoader(target, drop_expired)
     loader.refuse_existing = refuse
-    loader.reader.feed(data)
-    loader.reader.finish()
-    while loader.run() != LOADED:
-        pass
-    return loader
+    return feed_whole(loader, data)
 
 
 @pytest.mark.medium

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
+from keyspace.saving import Collected, feed_whole
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.value import Collection
 from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.formats.aof import encode_command
 from miniredis.formats.dump import dump_value
-from miniredis.formats.registry import CommandSink
-from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+from miniredis.keyspace.snapshot import SnapshotLoader, SnapshotWriter
 from miniredis.keyspace.snapshot_forms import CommandForm, RdbForm
 from miniredis.modules.values import ModuleValue
 from miniredis.persistence.functions import StoredFunctions
@@ -52,10 +52,7 @@ def load_rdb(data: bytes, now_ms: int) -> MemoryServer:
     server = new_server(now_ms)
     loader = SnapshotLoader(server.engine.keyspace, drop_expired=False)
     loader.refuse_existing = True
-    loader.reader.feed(data)
-    loader.reader.finish()
-    while loader.run() != LOADED:
-        pass
+    feed_whole(loader, data)
     StoredFunctions(server.engine.scripting).load(loader.functions)
     loader.replace_module_data()
     return server
@@ -70,16 +67,8 @@ def load_commands(data: bytes, now_ms: int) -> MemoryServer:
     return server
 
 
-class _Recorder(CommandSink):
-    def __init__(self) -> None:
-        self.records: list[bytes] = []
-
-    def command(self, arguments: Words) -> None:
-        self.records.append(encode_command(arguments))
-
-
 def _blocking_commands(server: MemoryServer, functions: list[bytes]) -> bytes:
-    keyspace, sink = server.engine.keyspace, _Recorder()
+    keyspace, sink = server.engine.keyspace, Collected()
     for code in functions:
         sink.command([b"FUNCTION", b"LOAD", code])
     for database in keyspace.databases:
@@ -95,7 +84,7 @@ def _blocking_commands(server: MemoryServer, functions: list[bytes]) -> bytes:
         *(each for aux in keyspace.values.module_aux.values() for each in aux.commands()),
     ]:
         sink.command(command)
-    return b"".join(sink.records)
+    return b"".join(map(encode_command, sink.commands))
 
 
 class Stepped:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.formats.crc64 import crc64
+from formats.payloads import sealed
 from miniredis.formats.module_items import MODULE_DOUBLE, MODULE_STRING, MODULE_UNSIGNED, write_module_items
 from miniredis.formats.rdb_file import RdbWriter
 from miniredis.formats.rdb_primitives import RdbSink
@@ -34,8 +34,7 @@ def encoded(name: str, encoding: int, *values: object) -> bytes:
 
 
 def payload(name: str, encoding: int, *values: object) -> bytes:
-    body = bytes([TYPE_MODULE_2]) + encoded(name, encoding, *values) + b"\x09\x00"
-    return body + crc64(body).to_bytes(8, "little")
+    return sealed(bytes([TYPE_MODULE_2]) + encoded(name, encoding, *values), 9)
 
 
 def restored(name: str, encoding: int, *values: object) -> MemoryClient:

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import importlib.util
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -13,6 +11,7 @@ from miniredis.modules import stored_commands
 from miniredis.modules.loading import LoadedModules
 from miniredis.testing.memory import MemoryServer
 from modules.servers import call, serving
+from native_build import import_file
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 QUESTIONS = (
@@ -23,14 +22,6 @@ QUESTIONS = (
     "COMMAND LIST FILTERBY MODULE ReJSON",
     "ACL CAT read",
 )
-
-
-def load_tool() -> Any:
-    spec = importlib.util.spec_from_file_location("module_commands", ROOT / "tools" / "module_commands.py")
-    assert spec is not None and spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
 
 
 @pytest.fixture
@@ -49,7 +40,7 @@ def used_modules(server: MemoryServer) -> int:
 
 
 def test_stored_command_tables_equal_those_of_imported_modules(path: Path) -> None:
-    path.write_text(load_tool().text())
+    path.write_text(import_file(ROOT / "tools" / "module_commands.py").text())
     server, client = serving()
     shown = [call(client, question) for question in QUESTIONS]
     assert used_modules(server) == 0
@@ -61,7 +52,7 @@ def test_stored_command_tables_equal_those_of_imported_modules(path: Path) -> No
 
 
 def test_calling_a_command_imports_its_module(path: Path) -> None:
-    path.write_text(load_tool().text())
+    path.write_text(import_file(ROOT / "tools" / "module_commands.py").text())
     server, client = serving()
     count = call(client, "COMMAND COUNT")
     assert call(client, "JSON.SET k $ 1") == b"+OK\r\n"

@@ -8,12 +8,12 @@ import tracemalloc
 
 import pytest
 
-from keyspace.saving import load, saved
+from keyspace.saving import as_commands, load, saved
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_values import build_registry
-from miniredis.formats.registry import TYPE_MODULE_2, CommandSink, SkippedValue
+from miniredis.formats.registry import TYPE_MODULE_2, SkippedValue
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
 from miniredis.modules.api import server_of
 from miniredis.modules.items import ItemReader, ItemWriter, read_item
@@ -172,22 +172,13 @@ def test_a_method_flat_of_a_users_type_is_not_taken_for_the_servers(monkeypatch,
     assert call(client, "TALLY.ADD k 1") == b":6\r\n"
 
 
-class Collected(CommandSink):
-    def __init__(self) -> None:
-        self.commands: list[list[bytes]] = []
-
-    def command(self, arguments: list[bytes]) -> None:
-        self.commands.append(arguments)
-
-
 def test_a_rewritten_append_only_file_restores_module_values(server, client):
     call(client, "TALLY.ADD k 5 x")
     values = server.engine.keyspace.values
     value = server.engine.keyspace.databases[0].peek(b"k")
-    sink = Collected()
-    values.codec(value).replay(b"k", value, sink)
+    commands = as_commands(values.codec(value), b"k", value)
     other, reader = serving(SAMPLE)
-    assert [reader.call(*argv) for argv in sink.commands] == [b"+OK\r\n"]
+    assert [reader.call(*argv) for argv in commands] == [b"+OK\r\n"]
     assert call(reader, "TALLY.GET k") == call(client, "TALLY.GET k")
 
 
@@ -206,9 +197,7 @@ class Own(Tally):
 def test_a_type_can_define_its_replay_and_digest():
     server, _ = serving()
     codec = ModuleCodec(Own, 3, server.engine.keyspace.values)
-    sink = Collected()
-    codec.replay(b"k", Own(4, b""), sink)
-    assert sink.commands == [[b"TALLY.ADD", b"k", b"4"]]
+    assert as_commands(codec, b"k", Own(4, b"")) == [[b"TALLY.ADD", b"k", b"4"]]
     assert codec.digest(Own(4, b"a"), 0) == codec.digest(Own(4, b"b"), 0) != codec.digest(Own(5, b"a"), 0)
     assert codec.free_effort(Own(4, b"")) == 1 and codec.codes() == [TYPE_MODULE_2] and codec.digest_number() == 5
 

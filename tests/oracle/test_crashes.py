@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
 
@@ -26,11 +27,8 @@ def shared(server: ServerProcess) -> SharedServers:
 
 
 def ask(server: ServerProcess, *command: bytes) -> bytes:
-    connection = server.connect()
-    try:
+    with closing(server.connect()) as connection:
         return connection(*command)
-    finally:
-        connection.close()
 
 
 def crash(server: ServerProcess) -> Exception:

@@ -5,6 +5,8 @@ Entries without an example need more than the commands of one client; their reas
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import pytest
 
 from oracle.comparison import Peer
@@ -32,13 +34,10 @@ def test_the_example_of_a_known_difference_shows_it(request: pytest.FixtureReque
     changed = [command[2] for command in commands if command[:2] == [b"CONFIG", b"SET"]]
     replies = []
     for backend in (peer.theirs, peer.ours):
-        connection = backend.connect()
-        try:
+        with closing(backend.connect()) as connection:
             before = [connection.pipeline([[b"CONFIG", b"GET", name]])[0].split(b"\r\n")[-2] for name in changed]
             replies.append(connection.pipeline(commands))
             for name, value in zip(changed, before, strict=True):
                 assert connection.pipeline([[b"CONFIG", b"SET", name, value]]) == [b"+OK\r\n"]
-        finally:
-            connection.close()
     assert replies[0][:-1] == replies[1][:-1]
     assert difference.covers(peer.name, commands[-1], replies[0][-1], replies[1][-1]), (replies[0][-1], replies[1][-1])

@@ -5,7 +5,6 @@ from __future__ import annotations
 import signal
 import subprocess
 import sys
-import tracemalloc
 from pathlib import Path
 
 import pytest
@@ -16,6 +15,7 @@ from miniredis.formats.crc64 import crc64
 from miniredis.persistence.checks import check_aof, check_rdb
 from miniredis.persistence.loading import LoadError
 from persistence.harness import Start, fill
+from work import tracing_memory
 
 
 def rdb(*words: str) -> tuple[int, str]:
@@ -234,12 +234,9 @@ def test_check_rdb_holds_a_small_part_of_a_backlog(start: Start, tmp_path: Path,
     for line in ("XDEL k 0-1", "XGROUP CREATE k all 0", "XREADGROUP GROUP all one COUNT 99 STREAMS k >", "SAVE"):
         client.run(line)
     assert rdb(str(tmp_path / "dump.rdb"))[0] == 0  # this also imports all that the check needs
-    tracemalloc.start()
-    try:
+    with tracing_memory() as traced:
         assert "1 keys" in rdb(str(tmp_path / "dump.rdb"))[1]
-        assert tracemalloc.get_traced_memory()[1] < 1_000_000
-    finally:
-        tracemalloc.stop()
+        assert traced()[1] < 1_000_000
 
 
 def log_with_long_value(tmp_path: Path) -> tuple[Path, bytes]:
@@ -254,12 +251,9 @@ def log_with_long_value(tmp_path: Path) -> tuple[Path, bytes]:
 def test_check_aof_holds_a_small_part_of_a_long_value(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(check_aof, "CHUNK", 50_001)
     path, text = log_with_long_value(tmp_path)
-    tracemalloc.start()
-    try:
+    with tracing_memory() as traced:
         assert log(str(path)) == (0, f"{path}: 4 commands, {len(text)} bytes, as they were written")
-        assert tracemalloc.get_traced_memory()[1] < len(text) // 10
-    finally:
-        tracemalloc.stop()
+        assert traced()[1] < len(text) // 10
 
 
 @pytest.mark.medium_after_first

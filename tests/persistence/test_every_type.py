@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-import hiredis
 import pytest
 
 from keyspace.views import contents, load_rdb, run_all
@@ -19,6 +18,8 @@ from miniredis.replication.interfaces import SnapshotRequest, SnapshotState
 from miniredis.replication.service import ForkedSource, PolicySource
 from miniredis.testing.memory import MemoryServer
 from persistence.harness import DiskServer
+
+from commands.replies import parsed
 
 LATER = 4102444800
 #: The commands that create a key.  One with `{n}` is repeated for each element.
@@ -77,9 +78,7 @@ POLICIES = ["require-fork", "prefer-forkless"]
 
 
 def payload(server: MemoryServer, key: bytes) -> bytes:
-    reader = hiredis.Reader()
-    reader.feed(server.connect().call(b"DUMP", key))
-    return reader.gets()
+    return parsed(server.connect().call(b"DUMP", key))
 
 
 def write_samples(server: DiskServer, elements: int) -> None:

@@ -14,7 +14,8 @@ import pytest
 from twisted.internet.pollreactor import PollReactor
 from twisted.protocols.wire import Echo
 
-from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
+from keyspace.saving import feed_whole
+from miniredis.keyspace.snapshot import SnapshotLoader
 from miniredis.persistence.child import start_silent_child
 from miniredis.replication.interfaces import ConnectionUser, Snapshot, SnapshotRequest, SnapshotState
 from miniredis.replication.link import TcpNetwork
@@ -58,12 +59,7 @@ def collect(snapshot: Snapshot, is_streamed: bool) -> tuple[int, bytes]:
 
 
 def load(data: bytes) -> SnapshotLoader:
-    loader = SnapshotLoader(MemoryServer().engine.keyspace, False)
-    loader.reader.feed(data)
-    loader.reader.finish()
-    while loader.run() != LOADED:
-        pass
-    return loader
+    return feed_whole(SnapshotLoader(MemoryServer().engine.keyspace, False), data)
 
 
 @pytest.mark.medium_after_first

@@ -29,7 +29,7 @@ from miniredis.scripting.host import (
 )
 from miniredis.scripting.lua_bridge import Bridge
 from miniredis.scripting.sandbox import Sandbox
-from native_build import load_native
+from native_build import import_file
 
 #: Processor time, so that other processes do not matter.
 LIMIT_S = 0.2
@@ -333,7 +333,7 @@ class Prober:
 
 def main(library: str, names: list[str]) -> None:
     """`library` is the path of the C module, or empty."""
-    prober = Prober(load_native(Path(library)).Bridge if library else None)
+    prober = Prober(import_file(Path(library)).Bridge if library else None)
     for name in names:
         script, expected = PROBES[name]
         limit_s = SHORT_LIMIT_S if expected == KILLED else LIMIT_S if KILLED in expected else LONG_LIMIT_S

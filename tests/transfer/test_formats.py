@@ -7,7 +7,6 @@ import gzip
 import io
 import json
 import sys
-import tracemalloc
 import zipfile
 from decimal import Decimal
 
@@ -17,6 +16,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from miniredis.transfer import exporting, importing, json_records
+from work import allocated_bytes
 
 
 @pytest.mark.parametrize(
@@ -353,20 +353,11 @@ def test_only_columns_with_the_same_numbered_rows_are_a_table_of_pandas(desk):
     assert [each for _, each in sorted(desk.documents().items())] == expected
 
 
-def peak_mb(work):
-    tracemalloc.start()
-    try:
-        work()
-        return tracemalloc.get_traced_memory()[1] >> 20
-    finally:
-        tracemalloc.stop()
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("words", [[], ["--quoting", "double"]])
 def test_an_unclosed_quotation_mark_does_not_fill_the_memory(desk, words):
     content = b'id,text\n0,"oops\n' + (b"1," + b"x" * 1000 + b"\n") * 5000
-    assert peak_mb(lambda: desk.load(content, *words)) < 8
+    assert allocated_bytes(lambda: desk.load(content, *words)) < 8 << 20
     assert "begins in line 2" in desk.output
 
 
@@ -375,7 +366,7 @@ def test_hashes_with_fields_of_their_own_are_exported_in_little_memory(desk):
     carts = [{f"sku{cart}-{item}": "1" for item in range(20)} for cart in range(200)]
     for number, cart in enumerate(carts, 1):
         desk.client.hset(f"shop:{number}", mapping=cart)
-    assert peak_mb(lambda: desk.export("out.jsonl", "--like", "0.3")) < 6
+    assert allocated_bytes(lambda: desk.export("out.jsonl", "--like", "0.3")) < 6 << 20
     assert [*map(json.loads, (desk.folder / "out.jsonl").read_text().splitlines())] == carts
 
 

@@ -13,7 +13,6 @@ import lzma
 import pickle
 import re
 import sys
-import tracemalloc
 import uuid
 import zlib
 from collections import OrderedDict, defaultdict, deque
@@ -27,6 +26,7 @@ import pytest
 from miniredis.web.readable.layers import MAX_PREVIEW_BYTES, parse_stored, readable
 from miniredis.web.readable.tree import Group
 from web.consoles import ORIGIN, ConsoleUnderTest
+from work import tracing_memory
 
 COMPRESSIONS = {
     "zlib": zlib.compress,
@@ -220,12 +220,9 @@ def test_compressed_values_are_unpacked_up_to_a_limit(name: str) -> None:
     }
     assert shown(compress(b"text") + b"other") is None
     large = compress(bytes(20 << 20))
-    tracemalloc.start()
-    try:
+    with tracing_memory() as traced:
         assert not shown(large, is_preview=True)["is_whole"]
-        assert tracemalloc.get_traced_memory()[1] < 15 << 20
-    finally:
-        tracemalloc.stop()
+        assert traced()[1] < 15 << 20
 
 
 def test_the_beginning_of_a_long_value_is_shown() -> None:

@@ -15,7 +15,7 @@ from miniredis.testing.memory import START_MS
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
 from commands.recording import Record
-from commands.replies import array, bulk
+from commands.replies import array, bulk, scanned
 
 
 def test_hset_and_the_reading_commands_of_hashes(client: CommandClient) -> None:
@@ -162,15 +162,7 @@ def test_hrandfield_returns_fields_and_values(client: CommandClient) -> None:
 def test_hscan_of_a_large_hash_returns_every_field(client: CommandClient) -> None:
     fields = [b"f%d" % number for number in range(2000)]
     client(b"HSET", b"h", *(item for field in fields for item in (field, b"v")))
-    found: list[bytes] = []
-    cursor = b"0"
-    while True:
-        reply = client(b"HSCAN", b"h", cursor, b"COUNT", b"100", b"NOVALUES").split(b"\r\n")
-        cursor = reply[2]
-        found += reply[5::2]
-        if cursor == b"0":
-            break
-    assert sorted(found) == sorted(fields)
+    assert sorted(scanned(client, "HSCAN h {} COUNT 100 NOVALUES")) == sorted(fields)
 
 
 def test_hscan_match_and_novalues(client: CommandClient) -> None:

@@ -7,10 +7,9 @@ from random import Random
 import hiredis
 import pytest
 
-from keyspace.saving import saved
-from miniredis.formats.crc64 import crc64
+from formats.payloads import sealed
+from keyspace.saving import as_commands, saved
 from miniredis.formats.rdb_primitives import RdbSource
-from miniredis.formats.registry import CommandSink
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
 
 from commands.conftest import CommandServer
@@ -99,14 +98,6 @@ def test_events_and_the_deletion_of_the_last_path(ask, record) -> None:
     assert ask("EXISTS r") == 0
 
 
-class Running(CommandSink):
-    def __init__(self, client):
-        self.client = client
-
-    def command(self, arguments):
-        assert not self.client(*arguments).startswith(b"-")
-
-
 @pytest.mark.medium
 @pytest.mark.parametrize("form", ["auto", "valkey-9.2"])
 def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, record, form) -> None:
@@ -133,7 +124,7 @@ def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, r
     commands = record.log.commands
     assert any(argv[0].startswith(b"PH") for argv in commands) == (form != "auto")
     for argv in commands:
-        Running(replica.replaying_client()).command(argv)
+        assert not replica.replaying_client()(*argv).startswith(b"-")
     data = saved(server, version=0 if form == "auto" else 81)
     assert data.startswith(b"REDIS0010" if form == "auto" else b"VALKEY081")
     loader = SnapshotLoader(loaded.engine.keyspace, drop_expired=False, verify=True, total_size=len(data))
@@ -145,7 +136,9 @@ def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, r
     restored.client()(b"RESTORE", b"r", b"0", client(b"DUMP", b"r").split(b"\r\n", 1)[1][:-2])
     value = server.engine.keyspace.databases[0].table.get(b"r")
     codec = server.engine.keyspace.values.codec(value)
-    codec.replay(b"r", value, Running(rewritten.replaying_client()))
+    replaying = rewritten.replaying_client()
+    for argv in as_commands(codec, b"r", value):
+        assert not replaying(*argv).startswith(b"-")
     assert (codec.type_name(), codec.free_effort(value)) == (b"pathhash", len(paths))
     for copy in copies:
         assert copy.client().run("DEBUG DIGEST") == client.run("DEBUG DIGEST")
@@ -155,8 +148,7 @@ def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, r
 
 
 def restore(client, body, version):
-    body += version.to_bytes(2, "little")
-    return parsed(client(b"RESTORE", b"r", b"0", body + crc64(body).to_bytes(8, "little")))
+    return parsed(client(b"RESTORE", b"r", b"0", sealed(body, version)))
 
 
 def test_a_payload_of_valkey_is_restored_in_steps(server, client) -> None:

@@ -8,6 +8,7 @@ from miniredis.keyspace.database import EXPIRE_HIDE
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
 from commands.recording import Record
+from commands.replies import scanned
 
 NULL = b"$-1\r\n"
 OK = b"+OK\r\n"
@@ -224,14 +225,7 @@ def test_keys_returns_names_that_match_a_pattern(client: CommandClient, clock: S
 
 
 def scan_all(client: CommandClient, options: str) -> set[str]:
-    found: set[str] = set()
-    cursor = "0"
-    while True:
-        words = client.run(f"SCAN {cursor} {options}").decode().split("\r\n")
-        cursor = words[2]
-        found.update(words[5::2])
-        if cursor == "0":
-            return found - {""}
+    return {key.decode() for key in scanned(client, "SCAN {} " + options)}
 
 
 def test_scan_returns_every_key(client: CommandClient, clock: ServerClock) -> None:

@@ -126,11 +126,12 @@ def test_blocked_clients_are_served_in_the_order_of_their_requests(
 
 @pytest.mark.parametrize(
     "command",
-    ["BLPOP k 1.5", "BRPOP k j 1.5", "BLMPOP 1.5 1 k LEFT", "BLMOVE k o LEFT LEFT 1.5", "BRPOPLPUSH k o 1.5"],
+    [
+        *("BLPOP k 1.5", "BRPOP k j 1.5", "BLMPOP 1.5 1 k LEFT", "BLMOVE k o LEFT LEFT 1.5", "BRPOPLPUSH k o 1.5"),
+        *("BZPOPMIN none 1.5", "BZPOPMAX none 1.5", "BZMPOP 1.5 1 none MIN"),
+    ],
 )
-def test_blocking_list_commands_end_exactly_at_their_timeout(
-    client: CommandClient, clock: ServerClock, command: str
-) -> None:
+def test_blocking_pops_end_exactly_at_their_timeout(client: CommandClient, clock: ServerClock, command: str) -> None:
     assert client.run(command) == b""
     clock.advance(1.499)
     assert client.drain() == []

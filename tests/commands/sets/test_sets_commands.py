@@ -8,7 +8,7 @@ from budget import examples
 
 from commands.conftest import CommandClient, CommandServer
 from commands.recording import Record
-from commands.replies import array, bulk
+from commands.replies import array, bulk, scanned
 from oracle.normalise import unordered
 
 
@@ -174,15 +174,7 @@ def test_spop_chooses_uniformly(client: CommandClient) -> None:
 def test_sscan_of_a_large_set_returns_every_member(client: CommandClient) -> None:
     names = [b"m%d" % number for number in range(2000)]
     client(b"SADD", b"s", *names)
-    found: list[bytes] = []
-    cursor = b"0"
-    while True:
-        reply = client(b"SSCAN", b"s", cursor, b"COUNT", b"100", b"MATCH", b"m*").split(b"\r\n")
-        cursor = reply[2]
-        found += reply[5::2]
-        if cursor == b"0":
-            break
-    assert sorted(found) == sorted(names)
+    assert sorted(scanned(client, "SSCAN s {} COUNT 100 MATCH m*")) == sorted(names)
     assert client.run("SSCAN none 0") == b"*2\r\n" + bulk(b"0") + b"*0\r\n"
 
 

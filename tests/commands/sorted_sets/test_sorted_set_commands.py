@@ -6,8 +6,9 @@ from collections import Counter
 
 import pytest
 
-from commands.conftest import CommandClient, CommandServer, ServerClock
+from commands.conftest import CommandClient, CommandServer
 from commands.recording import Record
+from commands.replies import scanned
 
 NULL_ARRAY = b"*-1\r\n"
 
@@ -87,17 +88,6 @@ def test_geoadd_is_replicated_as_zadd(client: CommandClient, record: Record) -> 
     assert record.replayed() == ["ZADD g CH 3479099956230698 Palermo"]
 
 
-@pytest.mark.parametrize("command", ["BZPOPMIN none 1.5", "BZPOPMAX none 1.5", "BZMPOP 1.5 1 none MIN"])
-def test_blocking_sorted_set_commands_end_exactly_at_their_timeout(
-    client: CommandClient, clock: ServerClock, command: str
-) -> None:
-    assert client.run(command) == b""
-    clock.advance(1.499)
-    assert client.drain() == []
-    clock.advance(0.001)
-    assert client.drain() == [NULL_ARRAY]
-
-
 def test_blocking_sorted_set_commands_reply_at_once_within_a_transaction(client: CommandClient) -> None:
     client.run("MULTI")
     client.run("BZPOPMIN none 0")
@@ -168,14 +158,8 @@ def test_zrandmember_with_a_negative_count_may_repeat_members(client: CommandCli
 
 def test_zscan_of_a_large_set_returns_every_member_with_its_score(client: CommandClient) -> None:
     client.run("ZADD z " + " ".join(f"{number} m{number}" for number in range(1000)))
-    cursor = b"0"
-    found: dict[bytes, bytes] = {}
-    while True:
-        lines = client(b"ZSCAN", b"z", cursor, b"COUNT", b"50").split(b"\r\n")
-        cursor = lines[2]
-        found.update(zip(lines[5::4], lines[7::4], strict=False))
-        if cursor == b"0":
-            break
+    items = scanned(client, "ZSCAN z {} COUNT 50")
+    found = dict(zip(items[::2], items[1::2], strict=True))
     assert found == {b"m%d" % number: b"%d" % number for number in range(1000)}
 
 

@@ -6,12 +6,11 @@ from random import Random
 
 import pytest
 
-from keyspace.saving import load
+from keyspace.saving import as_commands, load
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.member_expiry import encode_expiries, expiry_command
 from miniredis.formats.rdb_file import EXTENSION, RdbWriter
-from miniredis.formats.registry import CommandSink
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.keyspace.snapshot import SnapshotWriter
 
@@ -19,14 +18,6 @@ from commands.conftest import CommandClient, CommandServer, ServerClock
 from commands.recording import Record
 
 LATER = 4_102_444_800_000
-
-
-class Running(CommandSink):
-    def __init__(self, client):
-        self.client = client
-
-    def command(self, arguments):
-        self.client(*arguments)
 
 
 def integers(*numbers):
@@ -180,7 +171,7 @@ def test_a_replica_a_snapshot_and_a_payload_have_the_same_expiries(server, clien
         assert restored.client()(b"RESTORE", key, b"0", payload_of(client, key)) == b"+OK\r\n"
         value = value_of(server, key)
         value._check()
-        server.engine.keyspace.values.codec(value).replay(key, value, Running(rewritten.replaying_client()))
+        rewritten.replaying_client().pipeline(as_commands(server.engine.keyspace.values.codec(value), key, value))
         for other in (value_of(each, key) for each in (replica, loaded, restored, rewritten)):
             assert other.pairs(0, other.size()) == value.pairs(0, value.size())
             assert other.expiries() == value.expiries()

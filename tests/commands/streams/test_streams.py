@@ -9,7 +9,6 @@ from hypothesis import strategies as st
 from budget import examples
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.keyspace.database import EXPIRE_HIDE
-from miniredis.testing.memory import MemoryServer
 
 from commands.conftest import CommandClient, CommandServer, ServerClock, replay
 from commands.recording import Record
@@ -459,15 +458,13 @@ def test_xread_block_replies_at_once_within_a_transaction(server: CommandServer,
     assert client.run("EXEC") == (b"*1\r\n*-1\r\n" if resp == 2 else b"*1\r\n_\r\n")
 
 
-def test_reading_the_history_keeps_entries_in_the_order_of_their_delivery() -> None:
+def test_reading_the_history_keeps_entries_in_the_order_of_their_delivery(server, client) -> None:
     """XREADGROUP CLAIM orders pending entries by time, and reading the history delivers them once more."""
-    server = MemoryServer()
-    client = server.connect()
-    client.call(b"XADD", b"s", b"1-1", b"f", b"v")
-    client.call(b"XGROUP", b"CREATE", b"s", b"g", b"0")
+    client(b"XADD", b"s", b"1-1", b"f", b"v")
+    client(b"XGROUP", b"CREATE", b"s", b"g", b"0")
     read = (b"XREADGROUP", b"GROUP", b"g", b"c")
-    client.call(*read, b"STREAMS", b"s", b">")
-    assert b"1-1" in client.call(*read, b"CLAIM", b"0", b"STREAMS", b"s", b">")
-    assert b"1-1" in client.call(*read, b"STREAMS", b"s", b"0")
+    client(*read, b"STREAMS", b"s", b">")
+    assert b"1-1" in client(*read, b"CLAIM", b"0", b"STREAMS", b"s", b">")
+    assert b"1-1" in client(*read, b"STREAMS", b"s", b"0")
     server.advance(1)
-    assert b"1-1" in client.call(*read, b"CLAIM", b"500", b"STREAMS", b"s", b">")
+    assert b"1-1" in client(*read, b"CLAIM", b"500", b"STREAMS", b"s", b">")

@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from budget import examples
+from datatypes.scanning import scanned
 from miniredis.datatypes.frozen import HeldBytes
 from miniredis.datatypes.sorted_sets import score_pairs
 from miniredis.datatypes.sorted_sets.frozen_scores import FrozenScores
@@ -30,15 +31,6 @@ def member_of(number):
 def filled(pairs, count, score=float):
     pairs.put_all([member_of(number) for number in range(count)], [score(number) for number in range(count)])
     return pairs
-
-
-def scanned(pairs, count, between=lambda: None):
-    cursor, found = pairs.scan(0, count)
-    while cursor:
-        between()
-        cursor, more = pairs.scan(cursor, count)
-        found += more
-    return found
 
 
 def random_call(random, size, spread, is_growing):

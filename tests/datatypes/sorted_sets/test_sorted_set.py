@@ -11,6 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from datatypes.scanning import scanned
 from miniredis.commands.sorted_sets.sorted_sets import reversed_pairs
 from miniredis.datatypes.discarded import DISCARDED, LARGE
 from miniredis.datatypes.limits import EncodingLimits
@@ -38,6 +39,13 @@ def everything(values: SortedSet) -> list[tuple[float, bytes]]:
 PACKED = limits()
 INDEXED = limits(entries=0)
 both_forms = pytest.mark.parametrize("form", [PACKED, INDEXED], ids=["packed", "indexed"])
+
+
+def numbered(form, count):
+    values = SortedSet(form)
+    for number in range(count):
+        values.put(b"m%d" % number, float(number))
+    return values
 
 
 @both_forms
@@ -97,9 +105,7 @@ def test_remove_and_rank_report_a_missing_member(form):
 
 @both_forms
 def test_pop_first_and_pop_last(form):
-    values = SortedSet(form)
-    for number in range(5):
-        values.put(b"m%d" % number, float(number))
+    values = numbered(form, 5)
     assert values.pop_first() == (b"m0", 0.0)
     assert values.pop_last() == (b"m4", 4.0)
     assert values.members(0, 3) == [b"m1", b"m2", b"m3"]
@@ -183,9 +189,7 @@ def test_type_name_of_a_sorted_set():
 
 @both_forms
 def test_a_copy_is_independent(form):
-    values = SortedSet(form)
-    for number in range(20):
-        values.put(b"m%d" % number, float(number))
+    values = numbered(form, 20)
     twin = values.copy()
     twin.put(b"m1", 100.0)
     twin.remove(b"m2")
@@ -207,32 +211,20 @@ def test_memory_grows_with_the_set(form):
 
 @both_forms
 def test_a_scan_returns_every_member(form):
-    values = SortedSet(form)
-    for number in range(1000 if form is INDEXED else 100):
-        values.put(b"m%d" % number, float(number))
-    found: set[bytes] = set()
-    cursor, members = values.scan(0, 10)
-    found.update(members)
-    while cursor:
-        cursor, members = values.scan(cursor, 10)
-        found.update(members)
-    assert len(found) == values.size()
+    values = numbered(form, 1000 if form is INDEXED else 100)
+    assert len(set(scanned(values, 10))) == values.size()
 
 
 @both_forms
 def test_random_rank_returns_every_rank(form):
-    values = SortedSet(form)
-    for number in range(10):
-        values.put(b"m%d" % number, float(number))
+    values = numbered(form, 10)
     chance = random.Random(4)
     assert {values.random_rank(chance) for _ in range(500)} == set(range(10))
 
 
 @both_forms
 def test_random_pairs_are_members_with_their_scores(form):
-    values = SortedSet(form)
-    for number in range(100):
-        values.put(b"m%d" % number, float(number))
+    values = numbered(form, 100)
     drawn = set()
     for seed in range(100):
         for count, is_unique in ((10, True), (90, True), (10, False), (200, False)):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hiredis
 import pytest
 
 from miniredis.dispatch.gates import GATE_CLUSTER
@@ -10,6 +9,7 @@ from miniredis.dispatch.sinks import LogSink
 
 from commands.conftest import CommandServer
 from commands.recording import attach_log
+from commands.replies import parsed
 
 
 class Transactions(LogSink):
@@ -46,12 +46,6 @@ def client(server):
 @pytest.fixture
 def log(server):
     return attach_log(server, Transactions())
-
-
-def parsed(reply):
-    reader = hiredis.Reader()
-    reader.feed(reply)
-    return reader.gets()
 
 
 def entries(client, key="__events__"):

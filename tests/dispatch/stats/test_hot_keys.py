@@ -43,9 +43,7 @@ def test_hot_keys_are_ranked_by_network_bytes(client: MemoryClient) -> None:
     assert b"by-cpu-time-us" not in found and b"total-cpu-time-user-ms" not in found
 
 
-def test_hot_keys_are_ranked_by_cpu_time() -> None:
-    server = MemoryServer()
-    client = server.connect()
+def test_hot_keys_are_ranked_by_cpu_time(server, client) -> None:
     client.call(b"HOTKEYS", b"START", b"METRICS", b"2", b"CPU", b"NET")
     engine = server.engine
     session = client.session

@@ -23,7 +23,7 @@ from oracle.drawn import Drawer
 from oracle.grammar import LEFT_OUT, Words, documentation, is_wider
 from oracle.ours import OurConnection
 from oracle.server.test_events import EVENTS
-from oracle.servers import ServerProcess, reference_server
+from oracle.servers import reference_server
 from oracle.templates import check_sequences
 from oracle.wire import Command, Connection
 
@@ -102,14 +102,11 @@ class Logging:
 @pytest.fixture(scope="module")
 def logging_servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Logging, Logging]]:
     """Redis 8.8 and ours."""
-    theirs: ServerProcess = reference_server("redis8", "--appendonly", "yes", "--appendfsync", "no")
-    folder = tmp_path_factory.mktemp("ours")
-    ours = DiskServer(folder, None, appendonly="yes", appendfsync="always").load()
-    name = Path("appendonlydir") / "appendonly.aof.1.incr.aof"
-    try:
+    with reference_server("redis8", "--appendonly", "yes", "--appendfsync", "no") as theirs:
+        folder = tmp_path_factory.mktemp("ours")
+        ours = DiskServer(folder, None, appendonly="yes", appendfsync="always").load()
+        name = Path("appendonlydir") / "appendonly.aof.1.incr.aof"
         yield Logging(theirs.connect(), theirs.folder / name), Logging(OurConnection(ours), folder / name)
-    finally:
-        theirs.remove()
 
 
 @pytest.mark.timeout(7200)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from miniredis.formats.crc64 import crc64
+from formats.payloads import sealed
 
 from oracle.comparison import Peer
 from oracle.wire import steps
@@ -64,11 +64,6 @@ def test_no_key_is_evicted_during_an_import_as_in_valkey(importing: Peer) -> Non
 
 def test_import_source_outside_of_import_mode_agrees_with_valkey(valkey_oracle: Peer) -> None:
     valkey_oracle.compare([f"CLIENT IMPORT-SOURCE {word}" for word in ("ON", "off", "maybe")])
-
-
-def sealed(body: bytes, version: int) -> bytes:
-    body += version.to_bytes(2, "little")
-    return body + crc64(body).to_bytes(8, "little")
 
 
 def test_rdb_version_check_agrees_with_valkey(valkey_oracle: Peer) -> None:

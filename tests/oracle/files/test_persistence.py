@@ -167,9 +167,8 @@ def test_a_single_log_file_in_the_form_of_redis_6_is_loaded(tmp_path: Path) -> N
 
 
 def test_config_set_dir_agrees_with_redis(tmp_path: Path) -> None:
-    theirs = redis8_server("--enable-protected-configs", "yes")
-    ours = DiskServer(tmp_path, None, enable_protected_configs="yes").load()
-    try:
+    with redis8_server("--enable-protected-configs", "yes") as theirs:
+        ours = DiskServer(tmp_path, None, enable_protected_configs="yes").load()
         peers: list[tuple[Path, Callable[..., bytes]]] = [
             (theirs.folder, theirs.connect()),
             (tmp_path, ours.connect().call),
@@ -206,5 +205,3 @@ def test_config_set_dir_agrees_with_redis(tmp_path: Path) -> None:
         assert peers[1][1](b"CONFIG", b"SET", b"dir", b"") == (
             b"-ERR CONFIG SET failed (possibly related to argument 'dir') - dir can't be empty\r\n"
         )
-    finally:
-        theirs.remove()

@@ -5,6 +5,8 @@ Redis is the reference for the commands that it has, Valkey for all others.
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import pytest
 
 from oracle.comparison import Backend, Peer
@@ -89,12 +91,9 @@ def documented(reply: object) -> dict[bytes, Tree]:
 
 
 def ask(backend: Backend, *command: bytes) -> object:
-    connection = backend.connect()
-    try:
+    with closing(backend.connect()) as connection:
         connection(b"HELLO", b"3")
         return parse(connection(*command))
-    finally:
-        connection.close()
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from miniredis.formats.crc64 import crc64
+from formats.payloads import sealed
 from modules import json_samples
 from scripting import library_samples
 
@@ -473,11 +473,6 @@ def test_function_dump_and_restore_work_in_both_directions(redis8_oracle: Peer) 
         ]
     )
     library = payload[:-10]
-
-    def sealed(body: bytes) -> bytes:
-        body += (10).to_bytes(2, "little")
-        return body + crc64(body).to_bytes(8, "little")
-
     bodies = (
         library * 2,
         library[:5],

@@ -2,7 +2,6 @@
 
 import errno
 import os
-import tracemalloc
 import zlib
 from unittest.mock import Mock
 
@@ -14,6 +13,7 @@ from persistence.checkpoints.test_changes import run
 from persistence.checkpoints.test_limits import SmallDisk
 from persistence.checkpoints.test_segment_repair import check
 from tiers import is_compiled
+from work import tracing_memory
 
 pytestmark = pytest.mark.medium
 LIMIT = {"hot_memory": "100mb"}
@@ -45,12 +45,9 @@ def server(begin, tmp_path, monkeypatch):
 
 def passing_bytes(work):
     """The memory that some work takes and frees again."""
-    tracemalloc.start()
-    try:
+    with tracing_memory() as traced:
         work()
-        kept, peak = tracemalloc.get_traced_memory()
-    finally:
-        tracemalloc.stop()
+        kept, peak = traced()
     return peak - kept
 
 

@@ -10,6 +10,7 @@ from miniredis.data_folder.disk import Disk
 from miniredis.formats.manifest import BASE
 from miniredis.persistence.history.archive import read_contents
 from miniredis.persistence.history.timeline import Timeline
+from persistence.checkpoints.test_limits import figure
 
 
 def overwrite(server, count=30):
@@ -17,10 +18,6 @@ def overwrite(server, count=30):
     for number in range(count):
         assert client.call(b"SET", b"%d" % (number % 20), os.urandom(100_000)) == b"+OK\r\n"
         server.poll()
-
-
-def figure(server, name):
-    return int(server.client().run("INFO persistence").split(b"\n%b:" % name.encode())[1].split()[0])
 
 
 @pytest.mark.medium
