@@ -1,6 +1,7 @@
 import pytest
 
 from cluster.harness import formed
+from cluster.wires import Wires
 
 
 @pytest.fixture
@@ -28,3 +29,8 @@ def third(joined):
 def replica(joined):
     """It follows the first primary."""
     return joined.nodes[7004]
+
+
+@pytest.fixture
+def wires():
+    return Wires()

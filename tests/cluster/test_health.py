@@ -8,12 +8,6 @@ import pytest
 
 from cluster.bus.test_bus import Server, pair
 from cluster.harness import formed, nodes_of
-from cluster.wires import Wires
-
-
-@pytest.fixture
-def wires() -> Wires:
-    return Wires()
 
 
 def listed(node) -> dict[str, str]:

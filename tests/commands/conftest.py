@@ -36,6 +36,10 @@ class CommandClient(OurConnection):
         """Run a command written as text, split at spaces."""
         return self(*words(text))
 
+    def run_all(self, *texts: str) -> None:
+        for text in texts:
+            self.run(text)
+
     @property
     def resp3(self) -> CommandClient:
         """A second client, which uses RESP3."""

@@ -28,7 +28,6 @@ def test_xtrim_across_blocks_respects_what_groups_refer_to(client, mode, removed
     client.run("CONFIG SET stream-node-max-entries 2")
     for number in range(1, 7):
         client.run(f"XADD k {number}-0 f v")
-    for command in ("XGROUP CREATE k g 0", "XREADGROUP GROUP g c STREAMS k >", "XACK k g 1-0 2-0 4-0 5-0 6-0"):
-        client.run(command)
+    client.run_all("XGROUP CREATE k g 0", "XREADGROUP GROUP g c STREAMS k >", "XACK k g 1-0 2-0 4-0 5-0 6-0")
     assert client.run(f"XTRIM k MINID 4-0 {mode}") == b":%d\r\n" % removed
     assert client.run("XPENDING k g").startswith(b"*4\r\n:%d\r\n" % pending)

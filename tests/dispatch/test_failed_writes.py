@@ -224,23 +224,20 @@ def test_a_defect_counts_as_a_change_and_leaves_no_empty_collection() -> None:
     assert pair.call("EXISTS k") == b":0\r\n" and pair.difference() == ""
 
 
-def test_a_defect_without_a_log_keeps_the_value() -> None:
-    pair = Pair()
+def test_a_defect_without_a_log_keeps_the_value(pair) -> None:
     pair.primary.engine.delivery.log_sinks.clear()
     pair.primary.engine.delivery.refresh_listening()
     pair.add_command(failing_after(pair, "SET k v", KeyError()))
     assert b"internal error" in pair.call("BREAK k") and pair.call("GET k") == b"$1\r\nv\r\n"
 
 
-def test_a_defect_of_a_command_that_only_reads_logs_nothing() -> None:
-    pair = Pair()
+def test_a_defect_of_a_command_that_only_reads_logs_nothing(pair) -> None:
     pair.add_command(failing_after(pair, "GET k", KeyError()), flags="readonly")
     pair.call("BREAK k")
     assert pair.primary.engine.effects.dirty == 0 and pair.resyncs == 0
 
 
-def test_a_defect_while_a_blocked_client_is_served_is_replayed() -> None:
-    pair = Pair()
+def test_a_defect_while_a_blocked_client_is_served_is_replayed(pair) -> None:
     serve = failing_after(pair, "LPOP k", KeyError())
     pair.add_command(lambda ctx, argv: ctx.wait_for_keys([b"k"], 0, lambda ctx, key: serve(ctx, [key]), None))
     waiting = pair.primary.connect()

@@ -292,17 +292,14 @@ def test_an_ordinary_server_and_open_exclude_each_other_and_share_the_data(tmp_p
         killer = threading.Thread(target=lambda: (eventually(has_left), os.kill(pid, 9)))
         killer.start()
     killer.join()
-    server = ServerProcess(
+    with ServerProcess(
         [*SERVER, "--dir", str(tmp_path), "--port", "{port}", "--bind", "127.0.0.1"], env=ENVIRONMENT
-    )
-    try:
+    ) as server:
         server.wait_ready()
         client = redis.Redis("127.0.0.1", server.port)
         assert client.get("key") == b"only in the log"
         with pytest.raises(miniredis.OpenError, match="in use by a miniredis-server"):
             miniredis.open(tmp_path)
         client.set("key", "from the server")
-    finally:
-        server.remove()
     with miniredis.open(tmp_path) as db:
         assert db.client().get("key") == b"from the server"

@@ -231,8 +231,7 @@ def test_check_rdb_holds_a_small_part_of_a_backlog(start: Start, tmp_path: Path,
     client = start(rdbcompression="no").client()
     for _ in range(200):
         client.call(*adding.encode().split(), bytes(20_000))
-    for line in ("XDEL k 0-1", "XGROUP CREATE k all 0", "XREADGROUP GROUP all one COUNT 99 STREAMS k >", "SAVE"):
-        client.run(line)
+    client.run_all("XDEL k 0-1", "XGROUP CREATE k all 0", "XREADGROUP GROUP all one COUNT 99 STREAMS k >", "SAVE")
     assert rdb(str(tmp_path / "dump.rdb"))[0] == 0  # this also imports all that the check needs
     with tracing_memory() as traced:
         assert "1 keys" in rdb(str(tmp_path / "dump.rdb"))[1]

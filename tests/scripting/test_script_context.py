@@ -35,8 +35,7 @@ def test_a_script_tracks_the_keys_that_it_reads_and_no_others(server, name):
 def test_time_stands_still_in_a_transaction_and_moves_after_it(server):
     client = server.client()
     before = client.run("TIME")
-    for command in ("MULTI", "TIME", "DEBUG SLEEP 0.5", "TIME"):
-        client.run(command)
+    client.run_all("MULTI", "TIME", "DEBUG SLEEP 0.5", "TIME")
     assert client.run("EXEC") == b"*3\r\n" + before + b"+OK\r\n" + before
     after = client.run("TIME")
     assert after != before
@@ -52,8 +51,7 @@ def test_time_stands_still_in_a_script(server):
 
 def test_touch_in_a_script_counts_on_a_no_touch_connection(server):
     client = server.client()
-    for command in ("CONFIG SET maxmemory-policy allkeys-lru", "MSET warm 1 cold 1", "CLIENT NO-TOUCH on"):
-        client.run(command)
+    client.run_all("CONFIG SET maxmemory-policy allkeys-lru", "MSET warm 1 cold 1", "CLIENT NO-TOUCH on")
     server.advance(5)
     client(b"EVAL", b"redis.call('touch', KEYS[1]) redis.call('get', KEYS[2])", b"2", b"warm", b"cold")
     assert (client.run("OBJECT IDLETIME warm"), client.run("OBJECT IDLETIME cold")) == (b":0\r\n", b":5\r\n")
@@ -78,8 +76,7 @@ def test_the_garbage_of_a_failed_script_leaves_room_for_the_next():
 
 def test_a_script_evicts_nothing_in_the_middle_of_a_transaction(server):
     client = server.client()
-    for line in ("CONFIG SET maxmemory 2mb maxmemory-policy allkeys-lru", "MULTI", "SETRANGE k 3000000 x"):
-        client.run(line)
+    client.run_all("CONFIG SET maxmemory 2mb maxmemory-policy allkeys-lru", "MULTI", "SETRANGE k 3000000 x")
     client(b"EVAL", STRLEN, b"1", b"k")
     assert client.run("EXEC") == b"*2\r\n:3000001\r\n:3000001\r\n"
     assert client.run("EXISTS k") == b":0\r\n"

@@ -73,11 +73,6 @@ class Server:
         return self.engine.execute(self.engine.own_session(ClientConnection()), [word.encode() for word in words])
 
 
-@pytest.fixture
-def wires() -> Wires:
-    return Wires()
-
-
 def pair(wires: Wires, folder: Path, first: str = "", second: str = "") -> tuple[Server, Server]:
     servers = (
         Server(wires, 7001, folder, cluster_secret=first).start(),

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
 from twisted.internet.defer import Deferred
 from twisted.internet.protocol import Factory, Protocol
 
@@ -36,11 +35,6 @@ class Listening(Factory):
     def buildProtocol(self, addr: Any) -> Any:
         self.built += 1
         return Scripted(self.answers)
-
-
-@pytest.fixture
-def wires() -> Wires:
-    return Wires()
 
 
 def result_of(deferred: Deferred[Any]) -> Any:

@@ -36,8 +36,7 @@ def test_exists_type_and_ttl_do_not_count_as_access(
     client.run("SET k v")
     assert client.run("OBJECT IDLETIME k") == b":0\r\n"
     clock.advance(7)
-    for command in ("EXISTS k k", "TYPE k", "TTL k", "OBJECT ENCODING k", "PTTL k", "EXPIRETIME k"):
-        client.run(command)
+    client.run_all("EXISTS k k", "TYPE k", "TTL k", "OBJECT ENCODING k", "PTTL k", "EXPIRETIME k")
     assert client.run("OBJECT IDLETIME k") == b":7\r\n"
     assert client.run("TOUCH k none") == b":1\r\n"
     assert client.run("OBJECT IDLETIME k") == b":0\r\n"

@@ -31,8 +31,7 @@ def test_a_round_deletes_every_match_in_small_steps(client) -> None:
 
 
 def test_deletions_are_reported_and_replicated_as_del(client, clock, record) -> None:
-    for command in ("SET text v", "RPUSH list a", "RPUSH gone a", "EXPIRE gone 1"):
-        client.run(command)
+    client.run_all("SET text v", "RPUSH list a", "RPUSH gone a", "EXPIRE gone 1")
     clock.advance(2)
     record.forget()
     assert client.run("RM 0 TYPE LIST") == b"*2\r\n$1\r\n0\r\n:1\r\n"

@@ -150,8 +150,7 @@ def test_a_key_of_another_type_does_not_unblock_list_commands(server: CommandSer
 
 
 def test_blocking_list_commands_reply_at_once_within_a_transaction(client: CommandClient) -> None:
-    for command in ("MULTI", "BLPOP k 0", "BLMOVE k o LEFT LEFT 0"):
-        client.run(command)
+    client.run_all("MULTI", "BLPOP k 0", "BLMOVE k o LEFT LEFT 0")
     assert client.run("EXEC") == b"*2\r\n*-1\r\n$-1\r\n"
 
 
@@ -189,8 +188,7 @@ def test_blocking_list_commands_are_replicated_as_plain_pops_and_moves(
     assert record.replayed() == []
 
 
-def test_events_of_list_commands(server: CommandServer, client: CommandClient) -> None:
-    record = Record(server)
+def test_events_of_list_commands(record, server: CommandServer, client: CommandClient) -> None:
     client.run("RPUSH k a b c d")
     client.run("LPOP k 2")
     client.run("LSET k 0 x")

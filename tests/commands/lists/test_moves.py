@@ -132,8 +132,7 @@ def test_bzmove_waits_for_a_member(server: CommandServer, client: CommandClient,
 @pytest.mark.parametrize("sides", ["LEFT LEFT", "LEFT RIGHT", "RIGHT LEFT", "RIGHT RIGHT"])
 def test_the_replay_of_a_whole_list_moved_to_itself_keeps_its_expiry(server, client, sides):
     record, replica = Record(server), MemoryServer().connect()
-    for command in ("RPUSH k a b c", "EXPIREAT k 9999999999", f"LMOVEM k k {sides} COUNT 3 OBO"):
-        client.run(command)
+    client.run_all("RPUSH k a b c", "EXPIREAT k 9999999999", f"LMOVEM k k {sides} COUNT 3 OBO")
     for argv in record.log.commands:
         replica.call(*argv)
     for question in ("LRANGE k 0 -1", "EXPIRETIME k"):

@@ -57,8 +57,7 @@ def test_the_encoding_of_a_sorted_set_follows_the_configured_limits(client: Comm
 
 
 def test_sorted_set_changes_are_replicated_unchanged(client: CommandClient, record: Record) -> None:
-    for command in ("ZADD z 1 a 2 b 3 c", "ZINCRBY z 2 a", "ZADD z NX 1 a", "ZREM z b", "ZREM z nobody", "ZPOPMIN z"):
-        client.run(command)
+    client.run_all("ZADD z 1 a 2 b 3 c", "ZINCRBY z 2 a", "ZADD z NX 1 a", "ZREM z b", "ZREM z nobody", "ZPOPMIN z")
     assert record.replayed() == ["ZADD z 1 a 2 b 3 c", "ZINCRBY z 2 a", "ZREM z b", "ZPOPMIN z"]
 
 

@@ -267,9 +267,7 @@ def test_replicated_claims_give_the_same_pending_entries(steps: list[tuple[int, 
 
 
 @pytest.mark.parametrize("options", ["ACKED", "KEEPREF", "ACKED MAXLEN 1", "DELREF MINID 2"])
-def test_an_entry_is_replicated_without_options_that_a_replica_may_lack(options: str) -> None:
-    server = CommandServer()
-    record = Record(server)
+def test_an_entry_is_replicated_without_options_that_a_replica_may_lack(record, server, options: str) -> None:
     fill(server.client(), "XADD k 1 f v", f"XADD k {options} 2 f v")
     assert str([b"XADD", b"k", b"2-0", b"f", b"v"]) in str(record.log.commands)
     assert shown(replay(CommandServer(), record.log.commands)) == shown(server.client())

@@ -370,8 +370,7 @@ def test_xreadgroup_is_replicated_as_xclaim(server: CommandServer, client: Comma
     ]
 
 
-def test_events_of_stream_commands(server: CommandServer, client: CommandClient) -> None:
-    record = Record(server)
+def test_events_of_stream_commands(record, server: CommandServer, client: CommandClient) -> None:
     for command in (
         "XADD k 1-1 a b", "XADD k MAXLEN 1 2-1 a b", "XTRIM k MAXLEN 1", "XDEL k 2-1", "XDEL k 2-1", "XTRIM k MAXLEN 0",
         "XADD k 3-1 a b", "XTRIM k MAXLEN 0", "XSETID k 4-1", "XGROUP CREATE k g 0", "XGROUP SETID k g $",
@@ -453,8 +452,7 @@ def test_a_blocked_xread_returns_all_entries_of_a_transaction(server: CommandSer
 @pytest.mark.parametrize("resp", [2, 3])
 def test_xread_block_replies_at_once_within_a_transaction(server: CommandServer, resp: int) -> None:
     client = server.client(resp)
-    for command in ("MULTI", "XREAD BLOCK 0 STREAMS k $"):
-        client.run(command)
+    client.run_all("MULTI", "XREAD BLOCK 0 STREAMS k $")
     assert client.run("EXEC") == (b"*1\r\n*-1\r\n" if resp == 2 else b"*1\r\n_\r\n")
 
 

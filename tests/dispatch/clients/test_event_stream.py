@@ -73,8 +73,7 @@ def test_an_expired_string_is_logged_with_its_value_in_one_transaction(server, c
 
 
 def test_each_expired_field_and_member_has_an_entry(server, client):
-    for command in ("HSETEX h EX 1 FIELDS 2 a 1 b 2", "ZADD z 1 m", "ZEXPIRE z 1 MEMBERS 1 m"):
-        client.run(command)
+    client.run_all("HSETEX h EX 1 FIELDS 2 a 1 b 2", "ZADD z 1 m", "ZEXPIRE z 1 MEMBERS 1 m")
     expire_actively(server, client)
     assert sorted(entries(client)) == ["hexpired h a", "hexpired h b", "zexpired z m"]
     assert {fields[4] for _, fields in parsed(client.run("XRANGE __events__ - +"))} == {b"field", b"member"}
@@ -93,8 +92,7 @@ def test_a_blocked_consumer_gets_the_event(server, client):
 def test_classes_pattern_key_and_length_are_chosen_and_a_replica_gets_the_same_stream(server, client, log):
     client.run("CONFIG SET stream-keyspace-events Amo stream-keyspace-events-match u* stream-keyspace-events-key u:log")
     client.run("CONFIG SET stream-keyspace-events-maxlen 3")
-    for command in ("SET u1 a", "SET other a", "GET u9", "MULTI", "INCR u2", "DEL u2", "EXEC", "SET u1 b"):
-        client.run(command)
+    client.run_all("SET u1 a", "SET other a", "GET u9", "MULTI", "INCR u2", "DEL u2", "EXEC", "SET u1 b")
     assert log.units == ["SET XADD", "SET", "INCR XADD DEL XADD", "SET XADD XADD"]
     assert entries(client, "u:log") == ["del u2", "overwritten u1", "set u1"]
     client.run("XADD u:log * own entry")
@@ -111,8 +109,7 @@ def test_classes_pattern_key_and_length_are_chosen_and_a_replica_gets_the_same_s
 
 def test_each_database_has_its_own_stream_until_the_directive_is_emptied(client):
     client.run("CONFIG SET stream-keyspace-events g")
-    for command in ("SET k v", "MOVE k 1", "SELECT 1"):
-        client.run(command)
+    client.run_all("SET k v", "MOVE k 1", "SELECT 1")
     client(b"CONFIG", b"SET", b"stream-keyspace-events", b"")
     client.run("DEL k")
     assert entries(client) == ["move_to k"]
@@ -135,8 +132,7 @@ def test_evicted_values_do_not_crowd_out_the_other_keys(server, client):
 def test_a_large_value_or_name_does_not_displace_the_unread_entries(server, client):
     client.run("CONFIG SET maxmemory 10mb")
     large = "x" * (2 << 20)
-    for command in ("SET small v EX 1", f"SET report {large} EX 3", f"HSETEX {large} EX 5 FIELDS 1 {large} v"):
-        client.run(command)
+    client.run_all("SET small v EX 1", f"SET report {large} EX 3", f"HSETEX {large} EX 5 FIELDS 1 {large} v")
     for _ in range(3):
         expire_actively(server, client)
     assert [fields[2:] for _, fields in parsed(client.run("XRANGE __events__ - +"))] == [

@@ -28,7 +28,6 @@ REFUSED = b"-EXECABORT Transaction discarded because of: "
 )
 def test_a_transaction_runs_only_if_all_conditions_hold(conditions, reply):
     client = CommandServer().client()
-    for command in ("SET k v", "RPUSH list a", "ACL SETUSER default resetkeys ~[kln]*", "MULTI", "INCR n"):
-        client.run(command)
+    client.run_all("SET k v", "RPUSH list a", "ACL SETUSER default resetkeys ~[kln]*", "MULTI", "INCR n")
     assert client.run(f"EXEC {conditions}").startswith(reply)
     assert client.run("EXISTS n") == (b":1\r\n" if reply == RAN else b":0\r\n")

@@ -102,8 +102,7 @@ def test_an_expired_field_is_an_event_of_the_hash_and_of_expiry(letters: str, co
     """Redis has the first class for it, and Valkey the second."""
     server = CommandServer()
     client, subscriber = server.client(), server.client()
-    for command in ("HSET k a 1 b 2", "HPEXPIRE k 5 FIELDS 1 a", f"CONFIG SET notify-keyspace-events {letters}"):
-        client.run(command)
+    client.run_all("HSET k a 1 b 2", "HPEXPIRE k 5 FIELDS 1 a", f"CONFIG SET notify-keyspace-events {letters}")
     subscriber.run("SUBSCRIBE __keyspace@0__:k")
     server.advance(1)
     client.run("HLEN k")

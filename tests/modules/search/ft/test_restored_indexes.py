@@ -165,27 +165,28 @@ def test_swapdb_leaves_complete_indexes(server, client):
     assert_whole(client, server)
 
 
-@pytest.mark.medium_after_first
-@pytest.mark.parametrize("text", QUESTIONS)
-def test_a_query_waits_for_the_index_while_other_clients_are_served(text, monkeypatch, server, client):
+@pytest.fixture
+def rebuilding(monkeypatch, server, client):
+    """The catalog after a reload; its indexes advance only with the clock."""
     catalog = with_short_slices(client)
     fill(client)
     call(client, "DEBUG RELOAD")
     monkeypatch.setattr(server.engine.time, "monotonic_ns", iter(range(0, 1 << 60, 100_000)).__next__)
     monkeypatch.setattr(server, "end_turn", server.run_woken)
+    return catalog
+
+
+@pytest.mark.medium_after_first
+@pytest.mark.parametrize("text", QUESTIONS)
+def test_a_query_waits_for_the_index_while_other_clients_are_served(text, server, client, rebuilding):
     assert call(client, text) == b""
-    assert catalog.entries[b"i"].is_scanning()
+    assert rebuilding.entries[b"i"].is_scanning()
     assert call(server.connect(), "HSET d:5 t hello") == b":0\r\n"
     server.advance(1)
     assert re.search(QUESTIONS[text], client.received())
 
 
-def test_a_waiting_query_fails_if_its_index_is_dropped(monkeypatch, server, client):
-    with_short_slices(client)
-    fill(client)
-    call(client, "DEBUG RELOAD")
-    monkeypatch.setattr(server.engine.time, "monotonic_ns", iter(range(0, 1 << 60, 100_000)).__next__)
-    monkeypatch.setattr(server, "end_turn", server.run_woken)
+def test_a_waiting_query_fails_if_its_index_is_dropped(server, client, rebuilding):
     assert call(client, "FT.SEARCH i *") == b""
     call(server.connect(), "FT.DROPINDEX i")
     server.advance(1)
@@ -194,12 +195,7 @@ def test_a_waiting_query_fails_if_its_index_is_dropped(monkeypatch, server, clie
 
 
 @pytest.mark.parametrize("text", ["FT.INFO i", "FT.TAGVALS i g", "FT.SPELLCHECK i hallo", "FT.AGGREGATE i *"])
-def test_a_waiting_command_keeps_its_own_words_for_a_missing_index(text, monkeypatch, server, client):
-    with_short_slices(client)
-    fill(client)
-    call(client, "DEBUG RELOAD")
-    monkeypatch.setattr(server.engine.time, "monotonic_ns", iter(range(0, 1 << 60, 100_000)).__next__)
-    monkeypatch.setattr(server, "end_turn", server.run_woken)
+def test_a_waiting_command_keeps_its_own_words_for_a_missing_index(text, server, client, rebuilding):
     assert call(client, text) == b""
     call(server.connect(), "FT.DROPINDEX i")
     server.advance(1)
