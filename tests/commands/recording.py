@@ -77,6 +77,10 @@ class Record:
         found, self.log.lines = self.log.lines, []
         return found
 
+    def commands(self) -> list[str]:
+        """As `replayed`, without MULTI and EXEC."""
+        return [line for line in self.replayed() if line not in ("MULTI", "EXEC")]
+
     def events(self) -> list[str]:
         """The events except for new keys and key misses."""
         found, self._events.names = self._events.names, []

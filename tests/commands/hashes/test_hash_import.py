@@ -11,13 +11,13 @@ def test_himport_set_stores_values_under_the_prepared_field_names(client: Comman
     assert client.run("HIMPORT SET u:1 user Ann 30") == b"+OK\r\n"
     assert client.run("HGETALL u:1") == b"*4\r\n$4\r\nname\r\n$3\r\nAnn\r\n$3\r\nage\r\n$2\r\n30\r\n"
     assert record.events() == ["hset u:1"]
-    assert record.replayed() == ["HSET u:1 name Ann age 30"]
+    assert record.commands() == ["HSET u:1 name Ann age 30"]
     client.run("HSET u:1 more 1")
     client.run("EXPIRE u:1 100")
     record.replayed()
     assert client.run("HIMPORT SET u:1 user Bob 31") == b"+OK\r\n"
     assert client.run("HLEN u:1") == b":2\r\n" and client.run("TTL u:1") == b":-1\r\n"
-    assert record.replayed() == ["DEL u:1", "HSET u:1 name Bob age 31"]
+    assert record.commands() == ["DEL u:1", "HSET u:1 name Bob age 31"]
 
 
 def test_himport_fieldsets_belong_to_their_connection(server: CommandServer, client: CommandClient) -> None:

@@ -45,7 +45,7 @@ def test_lmovem_is_replicated_as_a_pop_and_a_push(client: CommandClient, record:
     record.forget()
     client.run("LMOVEM a b RIGHT LEFT COUNT 2 BULK")
     client.run("BLMOVEM a b LEFT RIGHT 0 COUNT 9 OBO")
-    assert record.replayed() == ["RPOP a 2", "LPUSH b 3 2", "LPOP a 1", "RPUSH b 1"]
+    assert record.commands() == ["RPOP a 2", "LPUSH b 3 2", "LPOP a 1", "RPUSH b 1"]
     assert record.events() == ["lpush b", "rpop a", "rpush b", "lpop a", "del a"]
     assert client.run("LRANGE b 0 -1") == array("2 3 1")
 
@@ -90,7 +90,7 @@ def test_zmove_moves_members_with_their_scores(client: CommandClient, record: Re
     assert client.run("ZMOVE a b BYSCORE (2 +inf") == b"*-1\r\n"
     assert client.run("ZMOVE a b BYSCORE 2 (3 COUNT 5") == b"*1\r\n*2\r\n$3\r\ntwo\r\n$1\r\n2\r\n"
     assert client.resp3.run("ZMOVE a b MIN") == b"_\r\n"
-    assert record.replayed() == [
+    assert record.commands() == [
         "ZREM a one", "ZADD b 1 one", "ZREM a four three", "ZADD b 4 four 3 three", "ZREM a two", "ZADD b 2 two",
     ]  # fmt: skip
     assert record.events() == ["zadd b", "zrem a"] * 3 + ["del a"]

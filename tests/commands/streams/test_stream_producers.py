@@ -140,7 +140,7 @@ def test_messages_are_replicated_as_xadd_and_xidmprecord(
     first = client.run("XADD k IDMP p m MAXLEN ~ 5 * f v")
     client.run("XADD k IDMP p m * f v")
     client.run("XCFGSET k IDMP-DURATION 100")
-    assert record.replayed() == [
+    assert record.commands() == [
         f"XADD k MAXLEN = 1 {ms}-0 f v",
         LIMITS,
         f"XIDMPRECORD k p m {ms}-0",
@@ -162,6 +162,6 @@ def test_a_replica_adds_only_entries_with_the_ids_of_its_primary(
     follower.run("XADD k IDMP p unknown * f v")
     assert client.run("XLEN k") == b":1\r\n"
     assert client.run("XADD k IDMP p m * f v") == f"${len(now)}\r\n{now}\r\n".encode()
-    assert record.replayed() == [f"XADD k {now} f v", LIMITS, f"XIDMPRECORD k p m {now}"]
+    assert record.commands() == [f"XADD k {now} f v", LIMITS, f"XIDMPRECORD k p m {now}"]
     follower.run("XIDMPRECORD k p m 3-3")  # the message of an entry that has been deleted
     assert follower.run("XLEN k") == b":1\r\n"

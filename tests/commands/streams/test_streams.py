@@ -344,7 +344,7 @@ def test_xreadgroup_is_replicated_as_xclaim(server: CommandServer, client: Comma
     client.run("XREADGROUP GROUP g alice COUNT 1 NOACK STREAMS k >")
     client.run("XREADGROUP GROUP g alice STREAMS k 0")
     client.run("XREADGROUP GROUP g bob BLOCK 5 STREAMS k 0")
-    assert record.replayed() == [
+    assert record.commands() == [
         "XGROUP CREATECONSUMER k g alice",
         f"XCLAIM k g alice 0 1-1 TIME {ms} RETRYCOUNT 1 FORCE JUSTID LASTID 1-1",
         "XGROUP SETID k g 1-1 ENTRIESREAD 1",
@@ -359,7 +359,7 @@ def test_xreadgroup_is_replicated_as_xclaim(server: CommandServer, client: Comma
     client.run("XCLAIM k g bob 0 3-1 FORCE")
     client.run("XDEL k 3-1")
     client.run("XCLAIM k g bob 0 3-1")
-    assert record.replayed() == [
+    assert record.commands() == [
         f"XCLAIM k g bob 0 1-1 TIME {ms - 5} RETRYCOUNT 3 FORCE JUSTID LASTID 2-1",
         "XGROUP SETID k g 3-1 ENTRIESREAD 2",
         "XDEL k 1-1",
