@@ -479,7 +479,8 @@ def test_ts_nrange_returns_several_series_by_timestamp(client: MemoryClient):
     assert b"does not exist" in call(client, "TS.NRANGE 2 a none - +")
 
 
-def test_ts_read_blocks_until_samples_arrive(server, client):
+def test_ts_read_blocks_until_samples_arrive():
+    server, client = serving()
     other = server.connect()
     call(client, "TS.ADD t 1 1")
     call(client, "TS.ADD t 5 2")
@@ -574,7 +575,8 @@ def test_the_size_of_chunks_changes_no_reply(aggregate: str):
     assert min(sizes) > 0 and max(sizes) < 40 and 10 < len(sizes) < series.blocks.count / 7
 
 
-def test_filters_follow_series_that_are_renamed_moved_changed_and_replaced(server, client):
+def test_filters_follow_series_that_are_renamed_moved_changed_and_replaced():
+    server, client = serving()
 
     def found(text: str = "kind=cpu") -> list[bytes]:
         return call(client, "TS.QUERYINDEX " + text).split()[2::2]
@@ -604,7 +606,8 @@ def test_only_the_first_filter_examines_all_keys(client: MemoryClient, monkeypat
     assert call(client, "TS.QUERYINDEX kind=cpu") == b"*1\r\n$1\r\nt\r\n"
 
 
-def test_a_module_that_calls_a_range_gets_objects(client):
+def test_a_module_that_calls_a_range_gets_objects():
+    _, client = serving()
     call(client, "TS.ADD t 5 1.5")
     replies = call_commands(client.session.context, [[b"TS.RANGE", b"t", b"-", b"+"], [b"TS.GET", b"t"]])
     assert [[time, value.text] for time, value in (*replies[0], replies[1])] == [[5, b"1.5"], [5, b"1.5"]]
@@ -619,7 +622,8 @@ def test_a_script_reads_the_samples_of_a_range(client: MemoryClient, resp: int, 
 
 
 @pytest.mark.parametrize("aggregate", ["sum", "avg", "count", "countall", "max", "range", "first", "last", "var.s"])
-def test_a_loaded_rule_takes_late_samples_although_earlier_ones_are_gone(server, client, aggregate):
+def test_a_loaded_rule_takes_late_samples_although_earlier_ones_are_gone(aggregate):
+    server, client = serving()
     for key in ("whole", "cut"):
         call(client, f"TS.CREATE {key} RETENTION 10 DUPLICATE_POLICY sum")
         call(client, f"TS.CREATE {key}:day")

@@ -156,11 +156,12 @@ def test_a_copy_of_a_vector_set_is_independent(client: MemoryClient) -> None:
     assert sorted(elements(call(client, "VSIM k ELE left"))) == [b"down", b"left", b"right", b"up"]
 
 
-def test_copy_is_replicated_as_the_elements_of_the_set(server, client) -> None:
+def test_copy_is_replicated_as_the_elements_of_the_set() -> None:
     """A copy is replicated as its content, since a replica may be Redis, which cannot COPY vector sets.
 
     The log gets it in the database of the copy.
     """
+    server, client = serving()
     log = attach_log(server, LogBuffer())
     call(client, "VADD k VALUES 2 1 0 a")
     call(client, "PEXPIREAT k 99999999999999")
@@ -241,7 +242,8 @@ def test_memory_usage_includes_elements_and_attributes(client: MemoryClient) -> 
     assert int(call(client, "MEMORY USAGE k")[1:]) > before + 10_000
 
 
-def test_replicated_commands_create_the_same_vector_set(server, client) -> None:
+def test_replicated_commands_create_the_same_vector_set() -> None:
+    server, client = serving()
     log = attach_log(server, Recorded())
     changes = [
         "VADD k REDUCE 2 VALUES 3 1 2 3 a NOQUANT",

@@ -224,7 +224,8 @@ def test_at_the_timeout_the_reply_has_what_was_found(client: MemoryClient, monke
     assert failed == b"-SEARCH_TIMEOUT Timeout limit was reached\r\n"
 
 
-def test_json_documents_are_loaded_by_name_by_path_or_whole(client) -> None:
+def test_json_documents_are_loaded_by_name_by_path_or_whole() -> None:
+    _, client = serving()
     vector = "$.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
     call(client, f"FT.CREATE i ON JSON SCHEMA $.t AS t TEXT {vector}")
     document = '{"t":"shoes","v":[1,0],"size":{"eu":42}}'
