@@ -14,7 +14,6 @@ import pytest
 from miniredis.testing.memory import MemoryServer
 
 from commands.recording import Record
-from commands.witness import Witness
 from oracle.ours import OurConnection
 from oracle.wire import encode, words
 
@@ -36,6 +35,10 @@ class CommandClient(OurConnection):
     def run(self, text: str) -> bytes:
         """Run a command written as text, split at spaces."""
         return self(*words(text))
+
+    def run_all(self, *texts: str) -> None:
+        for text in texts:
+            self.run(text)
 
     @property
     def resp3(self) -> CommandClient:
@@ -100,9 +103,3 @@ def clock(server: CommandServer) -> ServerClock:
 def record(server: CommandServer) -> Record:
     """Records what commands replicate, notify and modify from now on."""
     return Record(server)
-
-
-@pytest.fixture
-def witness(server: CommandServer) -> Witness:
-    """Records the events and the replicated commands."""
-    return Witness(server)

@@ -8,6 +8,7 @@ from miniredis.keyspace.database import EXPIRE_HIDE
 
 from commands.conftest import CommandClient, CommandServer, ServerClock
 from commands.recording import Record
+from commands.replies import scanned
 
 NULL = b"$-1\r\n"
 OK = b"+OK\r\n"
@@ -19,8 +20,7 @@ def test_del_and_unlink(client: CommandClient, record: Record, clock: ServerCloc
     client.run("RPUSH l x")
     client.run("PEXPIRE c 10")
     clock.advance(1)
-    record.events()
-    record.replayed()
+    record.forget()
     assert client.run("DEL a a none c") == b":1\r\n"
     assert record.events() == ["del a", "expired c"]
     assert record.replayed() == ["DEL c", "DEL a a none c"]
@@ -36,8 +36,7 @@ def test_exists_type_and_ttl_do_not_count_as_access(
     client.run("SET k v")
     assert client.run("OBJECT IDLETIME k") == b":0\r\n"
     clock.advance(7)
-    for command in ("EXISTS k k", "TYPE k", "TTL k", "OBJECT ENCODING k", "PTTL k", "EXPIRETIME k"):
-        client.run(command)
+    client.run_all("EXISTS k k", "TYPE k", "TTL k", "OBJECT ENCODING k", "PTTL k", "EXPIRETIME k")
     assert client.run("OBJECT IDLETIME k") == b":7\r\n"
     assert client.run("TOUCH k none") == b":1\r\n"
     assert client.run("OBJECT IDLETIME k") == b":0\r\n"
@@ -67,8 +66,7 @@ def test_expire_is_replicated_with_an_absolute_time(
 ) -> None:
     when = clock.now_ms + 100_000
     client.run("SET k v")
-    record.replayed()
-    record.events()
+    record.forget()
     assert client.run(command.replace("{s}", str(when // 1000)).replace("{ms}", str(when)) + " NX") == b":1\r\n"
     assert record.replayed() == [f"PEXPIREAT k {clock.now_ms + ms}"]
     assert record.events() == ["expire k"]
@@ -78,8 +76,7 @@ def test_expire_is_replicated_with_an_absolute_time(
 def test_expire_with_a_past_time_deletes_the_key(client: CommandClient, record: Record) -> None:
     for command in ("EXPIRE k -1", "PEXPIRE k 0", "EXPIREAT k 1", "PEXPIREAT k -5"):
         client.run("SET k v")
-        record.replayed()
-        record.events()
+        record.forget()
         assert client.run(command) == b":1\r\n"
         assert client.run("EXISTS k") == b":0\r\n"
         assert record.replayed() == ["DEL k"]
@@ -227,14 +224,7 @@ def test_keys_returns_names_that_match_a_pattern(client: CommandClient, clock: S
 
 
 def scan_all(client: CommandClient, options: str) -> set[str]:
-    found: set[str] = set()
-    cursor = "0"
-    while True:
-        words = client.run(f"SCAN {cursor} {options}").decode().split("\r\n")
-        cursor = words[2]
-        found.update(words[5::2])
-        if cursor == "0":
-            return found - {""}
+    return {key.decode() for key in scanned(client, "SCAN {} " + options)}
 
 
 def test_scan_returns_every_key(client: CommandClient, clock: ServerClock) -> None:
