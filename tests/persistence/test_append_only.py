@@ -121,6 +121,14 @@ def test_appendfsync_everysec_replies_after_the_write_and_syncs_every_second(cli
     assert not server.threads
 
 
+def test_a_write_after_a_rewrite_stays_in_its_database(start, client, server):
+    client.run_all("SELECT 1", "SET a 1", "BGREWRITEAOF")
+    server.wait_for_child()
+    client.run("SET b 2")
+    assert server.persistence.log.flush()
+    assert start(appendonly="yes").digest() == server.digest()
+
+
 def test_no_appendfsync_on_rewrite_delays_syncs(start: Start) -> None:
     server = start(appendonly="yes", no_appendfsync_on_rewrite="yes")
     server.keeps_threads = True
