@@ -8,6 +8,7 @@ import shutil
 import sys
 import tempfile
 import traceback
+import warnings
 from functools import cache
 from pathlib import Path
 
@@ -46,7 +47,12 @@ def failure_of(test, parameters: dict, folder: str) -> str:
             site.report_defect("An exception is logged", event["log_failure"].value, world.process.machine)
 
     globalLogBeginner.beginLoggingTo([observe], redirectStandardIO=False)
-    world.run(test(site=site, **parameters))
+    with warnings.catch_warnings(record=True) as warned:
+        warnings.simplefilter("always", RuntimeWarning)
+        world.run(test(site=site, **parameters))
+    for each in warned:
+        if each.filename == test.__code__.co_filename and "never awaited" in str(each.message):
+            return f"{each.filename}:{each.lineno}: {each.message}"
     story = [f"{when:8.3f} {who}: {what if isinstance(what, str) else shown(what)}" for when, who, what in world.story]
     return world.failure and "\n".join([*story[-STORY_LINES:], world.failure])
 

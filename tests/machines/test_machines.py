@@ -30,14 +30,19 @@ async def no_reply(site):
     await (await site.start()).run("BLPOP list 0")
 
 
+async def forgotten_await(site):
+    assert (await site.start()).run("PING")
+
+
 @pytest.mark.slow
 def test_a_failure_reaches_pytest_with_its_values_and_story():
-    forks = Forks()
+    forks, tests = Forks(), (wrong_reply, error_reply, no_reply, forgotten_await)
     try:
-        texts = [forks.run(Path(__file__), each.__name__, {}) for each in (wrong_reply, error_reply, no_reply)]
+        texts = [forks.run(Path(__file__), each.__name__, {}) for each in tests]
     finally:
         forks.end()
     assert "assert b'PONG' == b'PANG'" in texts[0]
     assert "to m1: PING" in texts[0]
     assert 'GET gets b"ERR wrong number' in texts[1]
     assert "m1 has sent only [b'OK']" in texts[2]
+    assert "never awaited" in texts[3]

@@ -6,6 +6,7 @@ import gc
 import math
 import os
 import pickle
+import re
 import resource
 import shlex
 import shutil
@@ -36,14 +37,17 @@ MAX_CPU_S, MAX_PLANTED_CPU_S = 400, 60
 
 
 def seeds_in(text: str) -> list[int]:
+    if not re.fullmatch(r"\d+([-,]\d+)*", text):
+        raise argparse.ArgumentTypeError("write them as 1-200 or 7,31")
     ranges = [part.split("-") for part in text.split(",")]
     return [seed for ends in ranges for seed in range(int(ends[0]), int(ends[-1]) + 1)]
 
 
 def actions_in(text: str) -> list[str]:
-    for name in text.split(","):
-        if not any(iscoroutinefunction(getattr(module, name, None)) for module in ACTIONS):
-            raise argparse.ArgumentTypeError(f"no operation or fault has the name {name!r}")
+    names = {name for module in ACTIONS for name, each in vars(module).items() if iscoroutinefunction(each)}
+    if unknown := {*text.split(",")} - names:
+        known = ",".join(sorted(name for name in names if name[0] != "_"))
+        raise argparse.ArgumentTypeError(f"no operation or fault has the name {min(unknown)!r}; there are {known}")
     return text.split(",")
 
 
@@ -206,6 +210,8 @@ def main() -> int:
     simulate = profiles.profile(options.profile, options.actions, options.workloads)
     if options.having:
         options.seeds = [seed for seed in options.seeds if plan_of(seed, options).has(options.having)]
+    if not options.seeds:
+        sys.exit("No seed is left to run: the range is empty, or none of its seeds has all that --having names")
     if options.plant:
         planted.plant(options.plant)
     gc.disable()
