@@ -181,7 +181,8 @@ class TableBacking(SegmentSet):
         #: The part of `changed_bytes` that belongs to deleted keys.  The stamp of a deleted key in `changed` holds the
         #: bytes of that key.
         self.deleted_bytes: int = 0
-        #: With maxdisk: changed key -> its last record's weight, for the heavy values that can change in place.
+        #: With maxdisk, for the heavy values that can change in place: changed key -> the least memory that it has
+        #: had since its last record.
         self._heavy: dict[bytes, int] = {}
         self._was_written = False  # since the last `fetch`
 
@@ -388,15 +389,19 @@ class TableBacking(SegmentSet):
                 self._heavy.pop(key, None)
 
     def surplus_memory(self, table: Table) -> int:
-        """The memory of the heavy changed values that is no growth on disk, by the ratio of their last records."""
+        """By how much the old parts of heavy changed values are larger in memory than on disk.
+
+        The ratio is that of their last records.  It says nothing about new parts, which may compress less.
+        """
         total = 0
         for key in list(self._heavy) if self._heavy else []:
             address = cast("bytes | None", self.changed.peek(key))
             if not address or key in self.paged.by_key:
                 del self._heavy[key]
             else:
-                weight, size = self._heavy[key], int(self.segment_of(address).bytes_of(address))
-                total += table.last_memory_of(key) * max(weight - size, 0) // max(weight, 1)
+                weight, size = int(weight_at(address, LOCATION)), int(self.segment_of(address).bytes_of(address))
+                kept = self._heavy[key] = min(self._heavy[key], table.last_memory_of(key))
+                total += kept * max(weight - size, 0) // max(weight, 1)
         return total
 
     def _keep_live(self, segment: Segment, address: bytes) -> None:

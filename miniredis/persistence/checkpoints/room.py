@@ -221,21 +221,20 @@ class Room(RoomPolicy):
     def needs_checkpoint(self) -> bool:
         """Whether a limit needs the changed values on disk."""
         store = self._store
+        if store.disk_limit > 0:  # first, since any checkpoint needs max_page_waste
+            is_short = not self._engine.memory_limit.eviction.has_candidates() and (
+                store.account.data() > store.disk_limit - store.disk_limit // RESERVE_PART
+            )
+            store.max_page_waste = max(store.disk_limit // DOUBT_PART, MIN_SLACK_BYTES) if is_short else 0
+            if 0 < store.max_page_waste < max(store.account.growth(), store.freed_page_bytes()):
+                return True
+            if self._unknown_excess() > _slack(store.disk_limit):
+                return True
         if store.pressure() >= CHECKPOINT_PRESSURE or self.gate.is_log_long or self._is_unsure():
             return True
         dirty = store.account.dirty + store.account.dirty_overhead
         if store.is_over_limit() and dirty > store.allowed_bytes() - store.pinned.clean_weight():
             return True
-        if store.disk_limit > 0:
-            unknown = store.unrecorded_bytes()
-            is_short = not self._engine.memory_limit.eviction.has_candidates() and (
-                store.account.on_disk() + unknown > store.disk_limit - store.disk_limit // RESERVE_PART
-            )
-            store.max_page_waste = max(store.disk_limit // DOUBT_PART, MIN_SLACK_BYTES) if is_short else 0
-            if 0 < store.max_page_waste < max(unknown, store.freed_page_bytes()):
-                return True
-            if self._unknown_excess() > _slack(store.disk_limit):
-                return True
         uncovered = min(self.excess_of_lists(), store.account.dirty_overhead)
         is_uncovered = uncovered > _slack(self._engine.memory_limit.limit)
         return is_uncovered and all(backing.warm.size() == 0 for _, backing in store.current())

@@ -570,6 +570,23 @@ def test_one_list_without_hot_memory_stops_at_maxdisk_and_its_pops_free_room(beg
     assert b"OOM" not in send(server, client, [[b"LPOP", b"jobs", b"30"], *push])[-99:]
 
 
+def test_a_list_that_has_compressed_well_stops_at_maxdisk_when_it_gets_random_jobs(begin):
+    name_workers(server := begin(maxdisk="400kb"))
+    send(server, client := server.client(), [[b"RPUSH", b"jobs", *[bytes(4000)] * 200]])
+    server.checkpoint()
+    while b"OOM" not in send(server, client, [[b"RPUSH", b"jobs", VALUE]]):
+        pass
+    server.checkpoint()
+    assert 400 * 1024 < figure(server, "disk_data_bytes") < 402 * 1024 + len(VALUE)
+
+
+def test_the_patches_of_a_hash_that_compresses_do_not_fill_maxdisk(begin):
+    client = (server := begin(maxdisk="2mb", hot_memory="50mb")).client()
+    send(server, client, [[b"HSET", b"h", *[word for n in range(60) for word in (b"%d" % n, bytes(100_000))]]])
+    server.checkpoint()
+    assert b"OOM" not in send(server, client, [[b"HSET", b"h", b"n%d" % n, bytes(100_000)] for n in range(25)])
+
+
 def test_a_write_that_waits_for_the_size_of_the_data_learns_that_checkpoints_fail(begin, tmp_path):
     client = (server := begin(disk=(disk := SmallDisk(tmp_path)), maxdisk="100kb", **PLAIN)).client()
     assert client.call(b"MSET", *[word for number in range(6) for word in (b"%d" % number, VALUE)]) == OK
