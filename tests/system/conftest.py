@@ -55,7 +55,7 @@ def parents() -> forks.Parents:
 
 @pytest.fixture(scope="module", autouse=True)
 def servers_are_forked(request: pytest.FixtureRequest) -> Iterator[None]:
-    start_anew, forked = ServerProcess._run, list(map(program, forks.PROGRAMS))
+    start_anew, forked = ServerProcess._run, [str(ENVIRONMENT / "bin" / name) for name in forks.PROGRAMS]
 
     def run(server: ServerProcess) -> subprocess.Popen[bytes]:
         words = [word.format(port=server.port, dir=server.folder) for word in server.command]
