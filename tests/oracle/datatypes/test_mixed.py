@@ -16,7 +16,7 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.datatypes.test_sequences import DEFAULT, LOW, usual_limits  # noqa: F401
+from oracle.datatypes.test_sequences import DEFAULT, LOW, usual_limits  # noqa: F401 (a fixture)
 from oracle.grammar import GROUPS, LEFT_OUT, NORMALISERS, Words, documentation, is_newer, text
 from oracle.mixed import PRELUDE, called, sequence
 from oracle.normalise import Normaliser, shape, unordered, unordered_pairs

@@ -32,7 +32,7 @@ PYTHON = {
     "django_cache": "django-redis",
     "walrus_containers": "walrus",
 }
-#: The same for packages that search: vectors, agents' memories and object mapping.
+#: Programs that use search or vectors, and the package of each.
 SEARCHING = {
     "redis_om_models": "redis-om",
     "redisvl_search": "redisvl",
