@@ -28,6 +28,8 @@ class Statistics:
         self.last_load: tuple[int, int] | None = None
         #: The time that lookups have taken to load values from the disk.
         self.disk_ns: int = 0
+        #: The bytes in pages of all values that have got a new key, as by RENAME or a load.
+        self.placed_page_bytes: int = 0
         self.reset()
 
     def reset(self) -> None:

@@ -312,6 +312,7 @@ class Database:
                 has_hidden = isinstance(value, Collection) and value.size() < value.stored_size()
                 self.volatile_keys.schedule(key, 0 if has_hidden else value.next_expiry_ms())
             self._index(key, value)
+            self.statistics.placed_page_bytes += value.paged_bytes()
         elif outcome == REPLACED_OBJECT and self.key_index is not None:
             self.key_index.removed(key)
         if outcome == ADDED:

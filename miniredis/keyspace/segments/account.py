@@ -52,7 +52,7 @@ class Account:
         self.dirty_overhead: int = 0
         #: The part of `dirty` that is already stored in pages.
         self._dirty_in_pages: int = 0
-        #: The part of `dirty` by which heavy values are larger than their records.
+        #: The bytes by which heavy dirty values are larger than their records; negative if they are smaller.
         self._surplus: int = 0
         #: The bytes that the clean keys take beyond the weights in their records.
         self._unweighed: int = 0

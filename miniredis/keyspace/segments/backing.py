@@ -328,6 +328,12 @@ class TableBacking(SegmentSet):
         self.paged.stop_patch(key)
         self.note_change(key)
 
+    def fold_patches(self, max_bytes: int) -> None:
+        """Let the next checkpoint write those values in memory whole whose patches are longer than this."""
+        for key, paged in self.paged.by_key.items():
+            if paged.recorded is not None and paged.recorded.patch_bytes > max_bytes and self.warm.contains(key):
+                self.write_again(key)
+
     def note_expiry(self, table: Table, key: bytes, at_ms: int) -> None:
         address = cast("bytes | None", self.warm.peek(key))
         is_large = address is not None and (size_at(address, LOCATION) > SMALL_RECORD_BYTES or key in self.paged.by_key)
@@ -391,7 +397,8 @@ class TableBacking(SegmentSet):
     def surplus_memory(self, table: Table) -> int:
         """By how much the old parts of heavy changed values are larger in memory than on disk.
 
-        The ratio is that of their last records.  It says nothing about new parts, which may compress less.
+        The ratio is that of their last records.  It says nothing about new parts, which may compress less.  The result
+        may be negative: pending entries of a stream take more room on disk.
         """
         total = 0
         for key in list(self._heavy) if self._heavy else []:
@@ -401,7 +408,7 @@ class TableBacking(SegmentSet):
             else:
                 weight, size = int(weight_at(address, LOCATION)), int(self.segment_of(address).bytes_of(address))
                 kept = self._heavy[key] = min(self._heavy[key], table.last_memory_of(key))
-                total += kept * max(weight - size, 0) // max(weight, 1)
+                total += kept * (weight - size) // max(weight, 1)
         return total
 
     def _keep_live(self, segment: Segment, address: bytes) -> None:

@@ -90,6 +90,9 @@ class Room(RoomPolicy):
         self.lasting_failure = ""
         #: The bytes of the requests that were admitted on a nearly full disk since the last checkpoint began.
         self._logged_bytes: int = 0
+        #: `Statistics.placed_page_bytes` at the beginning of the last checkpoint, and of the last one that was written.
+        self._placed_at_begin: int = 0
+        self._placed_in_heads: int = 0
         engine.admission.disk_rule = self.gate
         engine.storage.is_behind = self.gate.is_behind
         engine.storage.read_values = self.gate.read_values
@@ -255,7 +258,9 @@ class Room(RoomPolicy):
 
     def _unknown_excess(self) -> int:
         """The bytes of the changes that lie beyond maxdisk if they do not compress."""
-        unknown = self._store.account.growth()
+        # The pages of a value with a new key count in `on_disk` only when a head of that key lists them.
+        placed = self._engine.keyspace.statistics.placed_page_bytes - self._placed_in_heads
+        unknown = self._store.account.growth() + placed
         return min(self._store.account.on_disk() + unknown - self._store.disk_limit, unknown)
 
     def _is_unsure(self) -> bool:
@@ -342,6 +347,7 @@ class Room(RoomPolicy):
 
     def note_new_tail(self) -> None:
         self._logged_bytes, self.gate.is_log_long = 0, False
+        self._placed_at_begin = self._engine.keyspace.statistics.placed_page_bytes
 
     # -- a full disk
 
@@ -371,11 +377,15 @@ class Room(RoomPolicy):
                 reserve.keep(self._working_bytes() if self.has_limits() else plain_bytes)
             if self.has_limits():
                 reserve.watch_disk(is_near=self.disk_shortage() > -ROOMY_BYTES)
+        if store.max_page_waste > 0 and store.account.on_disk() > store.disk_limit:
+            for _, backing in store.current():
+                backing.fold_patches(store.max_page_waste)
         is_waiting = store.pressure() >= WAITING_PRESSURE or self._is_unsure()
         self._note_disk(reserve.is_spent, failure if is_waiting else "")
         self.gate.release_writers(is_forced=not is_busy)
 
     def note_checkpoint(self) -> None:
+        self._placed_in_heads = self._placed_at_begin
         if self._has_reserve() and not self.has_limits():
             self.reserve.look_at_disk()
 

@@ -1,6 +1,7 @@
 """Limits hold for every way to write, and the reserve beyond them is for the workers of a queue."""
 
 import errno
+import shutil
 import tracemalloc
 from hashlib import sha1
 from itertools import count, takewhile
@@ -585,6 +586,41 @@ def test_the_patches_of_a_hash_that_compresses_do_not_fill_maxdisk(begin):
     send(server, client, [[b"HSET", b"h", *[word for n in range(60) for word in (b"%d" % n, bytes(100_000))]]])
     server.checkpoint()
     assert b"OOM" not in send(server, client, [[b"HSET", b"h", b"n%d" % n, bytes(100_000)] for n in range(25)])
+
+
+def test_the_patches_of_a_hash_make_room_when_maxdisk_is_lowered(begin):
+    client = (server := begin(hot_memory="50mb")).client()
+    for first, end in (0, 60), (60, 80):
+        send(server, client, [[b"HSET", b"h", b"%d" % n, bytes(100_000)] for n in range(first, end)])
+        server.checkpoint()
+    assert client.run("CONFIG SET maxdisk 1mb") == OK and figure(server, "disk_data_bytes") > MB
+    for _ in range(5):
+        server.poll(1)
+    assert client.call(b"SET", b"k", VALUE) == OK and figure(server, "disk_data_bytes") < MB / 5
+
+
+@pytest.mark.parametrize("line", ["RENAME jobs old", "MOVE jobs 1", "COPY jobs old", "SAVE"])
+def test_the_pages_of_a_list_count_as_soon_as_it_has_another_key_or_is_loaded(begin, line):
+    client = (server := begin(**PLAIN)).client()
+    send(server, client, [[b"RPUSH", b"jobs", *[VALUE] * 10]] * 20)
+    server.checkpoint()
+    limit = figure(server, "disk_data_bytes") * (2 if "COPY" in line else 1) + len(VALUE) // 2
+    assert client.run(f"CONFIG SET maxdisk {limit}") == OK and client.run(line) in (OK, b":1\r\n")
+    if line == "SAVE":
+        shutil.rmtree(server.folder / "appendonlydir")
+        client = (server := begin("restored", maxdisk=str(limit), hot_memory="3mb")).client()
+    assert send(server, client, [[b"SET", b"a", VALUE * 3], [b"SET", b"b", VALUE]]).startswith(OK + b"-OOM")
+
+
+@pytest.mark.only_compiled
+def test_a_stream_whose_record_is_larger_than_its_memory_keeps_its_size_when_it_changes(begin):
+    client = (server := begin(maxdisk="400kb", **PLAIN | {"hot_memory": "0"})).client()
+    send(server, client, [[b"EVAL", b"for i = 1, 5000 do redis.call('XADD', 's', i, 'n', i) end", b"0"]])
+    for line in ["XGROUP CREATE s g 0", *["XREADGROUP GROUP g c COUNT 1000 STREAMS s >"] * 5]:
+        send(server, client, [line.encode().split()])
+    server.checkpoint()
+    before = figure(server, "disk_data_bytes")
+    assert client.run("XACK s g 1-0") == b":1\r\n" and figure(server, "disk_data_bytes") > 0.99 * before
 
 
 def test_a_write_that_waits_for_the_size_of_the_data_learns_that_checkpoints_fail(begin, tmp_path):
