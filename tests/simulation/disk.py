@@ -89,12 +89,14 @@ class Disk:
         paths = Path(self.folder).glob("*.conf") if self.has_mounts else ()
         return any(os.path.exists(file) and os.path.samestat(os.stat(file), path.stat()) for path in paths)
 
-    def _files(self) -> dict[int, str]:
-        paths = [os.path.join(folder, name) for folder, _, names in os.walk(self.folder) for name in names]
-        return {os.stat(path).st_ino: path for path in paths}
+    def _files(self, folder) -> dict[int, os.DirEntry]:
+        found = {}
+        for entry in os.scandir(folder):
+            found |= self._files(entry) if entry.is_dir() else {entry.inode(): entry}
+        return found
 
     def used_bytes(self) -> int:
-        return sum(-(-os.stat(path).st_size // BLOCK_BYTES) * BLOCK_BYTES for path in self._files().values())
+        return sum([-(-each.stat().st_size // BLOCK_BYTES) for each in self._files(self.folder).values()]) * BLOCK_BYTES
 
     def free_bytes(self) -> int:
         return ROOMY_BYTES if self.capacity == ROOMY_BYTES else max(self.capacity - self.used_bytes(), 0)
@@ -154,12 +156,12 @@ class Disk:
 
     def lose_power(self) -> None:
         moment = self.chance.choice(sorted({change for each in self._listings.values() for change, _ in each}))
-        self._rebuild(os.stat(self.folder).st_ino, f"{self.folder}.left", moment, self._files())
+        self._rebuild(os.stat(self.folder).st_ino, f"{self.folder}.left", moment, self._files(self.folder))
         shutil.rmtree(self.folder)
         os.rename(f"{self.folder}.left", self.folder)
         self.sync_all()
 
-    def _rebuild(self, folder_inode: int, folder: str, moment: int, files: dict[int, str]) -> None:
+    def _rebuild(self, folder_inode: int, folder: str, moment: int, files: dict) -> None:
         os.mkdir(folder)
         names = [names for change, names in self._listings.get(folder_inode, [(0, {})]) if change <= moment][-1]
         for name, inode in sorted(names.items()):
