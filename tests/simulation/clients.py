@@ -30,7 +30,7 @@ class Client:
         self.chance = site.world.chance(name)
         self.calls = Calls(site.world, site.plan, self.chance)
         self.is_guest = False
-        self.database = 0
+        self.database = site.plan.database
         self.connections: dict = {}
         self.steps = 0
         self._pause = Deferred()
@@ -107,13 +107,13 @@ class Client:
 
 
 class Worker(Client):
-    """Sends commands of all kinds, alone and in transactions and scripts."""
+    """Sends commands of all kinds, alone and in transactions and scripts.  Some live in the other database."""
 
     def __init__(self, site, name: str) -> None:
         super().__init__(site, name)
         self.resp = self.chance.choice([2, 3])
         self.is_guest = "guest" in self.plan.features and self.chance.random() < 0.25
-        self.database = self.chance.choice([0, 0, self.plan.databases - 1])
+        self.database = (self.database + name.endswith(("0", "4", "7"))) % self.plan.databases
 
     async def step(self) -> None:
         chance, features, machine = self.chance, self.plan.features, self.primary()
@@ -266,7 +266,7 @@ class Cache(Client):
         for (connection, key), value in self._cached.items():
             if not connection.is_lost:
                 with connection.machine.process.inspected():
-                    state = state_at(connection.machine.engine, (0, key))
+                    state = state_at(connection.machine.engine, (self.database, key))
                 has_expired = state and agree(state, ABSENT, self.world.latest_ms)
                 if not has_expired and [content[-1] for *_, content in state] != [value]:
                     return f"{connection.machine} never tells {self.name} that {key} has changed"

@@ -51,7 +51,8 @@ def _evictions(site) -> int:
 async def work_off(site, chance) -> None:
     """However full a server is, its queues can be emptied."""
     calls = ["LTRIM {a}queue:0 1 0", "LTRIM {a}queue:1 1 0", "XTRIM {a}stream:0 MAXLEN 0", "DEL {a}jobs"]
-    await site.primary_of(site.area_of((0, b"{a}"))).call_all(chance.sample(calls, 2))
+    primary = site.primary_of(site.area_of((0, b"{a}")))
+    await primary.call_all([f"SELECT {site.plan.database}", *chance.sample(calls, 2)])
 
 
 async def change_replies(site, chance) -> None:

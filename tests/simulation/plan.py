@@ -67,7 +67,9 @@ class Plan:
         self.kinds += workload.kinds.split() or [
             each for each in ("doc", "doc", "stream", "queue") if chance.random() < 0.3
         ]
-        self.databases = chance.choice([1, 1, 2])
+        self.databases = chance.choice([1, 1, 2] if "cluster" in self.installation else [1, 2, 2])
+        #: The database of most clients.  Only the first can have indexes.
+        self.database = 0 if "doc" in self.kinds else self.databases - 1
         #: The size of a large string or item, and that which a value may reach.
         self.large_bytes = chance.choice([100, 3000] if workload.settings else [100, 3000, 3000, 3000, 60_000])
         self.largest_bytes = 20 * self.large_bytes + 20_000

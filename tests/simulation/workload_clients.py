@@ -12,7 +12,7 @@ class Writer(Worker):
 
     def __init__(self, site, name: str) -> None:
         super().__init__(site, name)
-        self.is_guest, self.database = False, 0
+        self.is_guest, self.database = False, self.plan.database
 
     def pipeline(self, calls: str) -> list:
         commands = [self.calls.fill(call) for call in self.chance.choice(templates.calls_in(calls)).split("&")]
