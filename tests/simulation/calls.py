@@ -169,8 +169,8 @@ class Calls:
             return b"%d" % chance.getrandbits(40)
         if name == "job":
             return b"x" + chance.randbytes(chance.randrange(1000, 3000))
-        if name == "essay":  # an index takes it in several steps
-            return self.value("text") + (b" " + b"tree" * 25) * chance.choice([1, 1, 210])
+        if name == "essay":  # an index takes it in several steps; all those of a pipeline are long, or none
+            return self.value("text") + (b" " + b"tree" * 25) * (1 if int(self.world.now * 1e4) % 3 else 210)
         if name == "accounts":
             return json.dumps({"n": 0, "all": [{"name": chance.randbytes(200).hex()} for _ in range(12)]}).encode()
         if name == "deep-path":

@@ -323,6 +323,7 @@ class Checker:
         places = [(own.context.db.index, call.argv[at]) for at in command.key_positions(call.argv)]
         with self.mirror.without_expired_items(places if command.flags & WRITE else []):
             reply = plain.repeat(own, call)
+            request.has_changed = plain.engine.effects.dirty != plain.dirty and not isinstance(reply, ReplyError)
         self._enter(request, plain.calls, plain.has_written())
         request.normal = _is_error if name in choices.ONLY_SUCCESS else choices.NORMAL_FORMS.get(name)
         request.is_drawn = isinstance(call.reply, (DrawnReply, Deferred)) and not command.flags & BLOCKING

@@ -33,6 +33,7 @@ class Request:
     foreseen: tuple[bytes, ...] = ()
     is_silent: bool = False
     has_run: bool = False
+    has_changed: bool = False
     #: As it ran: whether it waited for other nodes, and whether its reply was made in pieces.
     is_spread: bool = False
     is_drawn: bool = False

@@ -100,10 +100,11 @@ async def break_connections(site, chance) -> None:
 async def cut_streams(site, chance) -> None:
     """Streams to replicas and to the targets of moves end at chosen offsets.  All bytes before these arrive."""
     site.strike(Cause.NETWORK, *site.machines)
-    hosts, ended, wanted = {each.host for each in site.machines}, set(), chance.choice([1, 2, 3, 3])
+    hosts, ended = {each.host for each in site.machines}, set()
+    usual, last = chance.sample([chance.choice([1, 2]), 3], 2)
 
     def tap(transport, data: bytes) -> bytes:
-        ends = transport.address, transport.other.address
+        ends, wanted = (transport.address, transport.other.address), usual if len(ended) < 2 else last
         if transport in ended:
             return b""
         if len(ended) > 2 or {each.host for each in ends} - hosts or b"{" not in data or data[:1] != b"*":
@@ -202,8 +203,9 @@ async def fail_reads_of_replica(site, chance) -> None:
     victims = [site.victim(chance) for _ in range(9)]
     for machine in [each for each in victims if site.followed_by(each)][:1]:
         site.strike(Cause.DISK, machine)
-        machine.disk.failing = {"read": 0.5}
-        await site.world.sleep(0.2)
+        machine.disk.failing, before, end_s = {"read": 0.5}, machine.disk.failures, site.world.now + 0.6
+        while machine.disk.failures < before + 3 and site.world.now < end_s:
+            await site.keep_busy(0.05)
         machine.disk.heal()
 
 

@@ -79,7 +79,7 @@ class PlainEngine:
         #: Of the last `repeat`: each command with its database and words, and whether the server has left one out.
         self.calls: list[tuple] = []
         self.was_hindered = False
-        self._dirty = 0
+        self.dirty = 0
         self._due: deque | None = None
 
     def new_session(self):
@@ -113,7 +113,7 @@ class PlainEngine:
 
     def repeat(self, session, call: Call):
         self.calls, self.was_hindered, self._due = [], False, deque([call])
-        self._dirty = self.engine.effects.dirty
+        self.dirty = self.engine.effects.dirty
         try:
             return self.execute(session, call.argv)
         finally:
@@ -177,7 +177,7 @@ class PlainEngine:
         return call.reply
 
     def has_written(self) -> bool:
-        return self.engine.effects.dirty != self._dirty or any(command.flags & WRITE for command, _, _ in self.calls)
+        return self.engine.effects.dirty != self.dirty or any(command.flags & WRITE for command, _, _ in self.calls)
 
     # -- data that no command has brought
 

@@ -67,6 +67,13 @@ FREQUENT = {
     "vs": "VADD <vs> VALUES 2 <time> <small> <member>",
     "sug": "FT.SUGADD <sug> <hello|help|hen> <time>",
 }
+#: What some writes need in a value to change it (boundaries.py).  `<first>` is the first key of the write.
+RICHER = calls_in("""
+SET <string> 1; RPUSH <list> a b c d 1 2; SADDEX <set> PX 9000000 MEMBERS 4 a b c d; GEOADD <geo> 15 37 a 15 38 b
+HPEXPIRE <hash> 9000000 FIELDS 2 a b; TS.ADD <ts> 1 1; TS.CREATERULE <first> <ts> AGGREGATION sum 100
+ZADD <sorted_set> 0 a 1 b 2 c 3 d; ZPEXPIRE <sorted_set> 9000000 MEMBERS 4 a b c d
+XGROUP CREATE <stream> g 0; XREADGROUP GROUP g alice STREAMS <stream> >; BLESS SET <key> NO-EVICT
+""")
 #: These take the place of the syntax or the example of their command, whose result would depend on the order of a table
 #: or on the blocks of a value, or would mostly be an error.
 INSTEAD = {
@@ -83,7 +90,7 @@ INSTEAD = {
         ZLEXCOUNT <sorted_set> - +; ZREMRANGEBYLEX <sorted_set> - +""",
     "bitmap": "BITFIELD <bitmap> OVERFLOW SAT INCRBY u8 <offset> 100 GET i5 3; BITFIELD_RO <bitmap> GET u8 <offset>",
     "pathhash": "PHMSET <pathhash> <path> FIELDS 1 a <value>; PHMGET <pathhash> <path> FIELDS 1 a",
-    "hyperloglog": "PFDEBUG ENCODING <hyperloglog>",
+    "hyperloglog": "PFDEBUG <ENCODING|TODENSE> <hyperloglog>",
     "geo": """GEOSEARCH <geo> FROMLONLAT 15 37 BYRADIUS <radius> km ASC WITHDIST
         GEOSEARCHSTORE <geo> <geo> FROMMEMBER <member> BYBOX 400 400 km""",
     "vs": "VSIM <vs> VALUES 2 1 1 COUNT 99 TRUTH",

@@ -88,7 +88,7 @@ WORKLOADS = {
         actions="save restart back_up switch_log kill cut_power fail_reads",
         load_s=0.3,
         conversions=0.8,
-        marks="page|pending",
+        marks="page|pending|damaged value",
     ),
     "patches": Workload(
         "single",
@@ -113,6 +113,7 @@ WORKLOADS = {
         "replicas",
         features="log hot-memory",
         without=f"{LIMITS} flushes sessions renamed tiny defects",
+        kinds="doc",
         settings="hot-memory=9000000",
         clients="Writer",
         calls="PING",
@@ -128,6 +129,7 @@ WORKLOADS = {
         "cluster",
         features="tiny",
         without=f"{LIMITS} flushes sessions renamed hot-memory checkpoints defects",
+        kinds="doc",
         clients="Writer",
         calls="PING",
         actions="meet_moving_keys",
@@ -136,7 +138,7 @@ WORKLOADS = {
         operations=(1,),
         faults=0,
         slowness=20,
-        marks="is being moved",
+        marks="is being moved|a move slows|a move sends",
     ),
     "clients": Workload(
         "single replicas",
@@ -213,8 +215,9 @@ WORKLOADS = {
         reads=SEARCHES,
         actions="""promote promote promote hand_over abort_failover reconnect stop_before_replica
             break_connections cut_streams stall_at_work""",
+        operations=(4,),
         faults=0.3,
-        marks="promotion|its role",
+        marks="promotion|its role|stream of a primary",
     ),
     "cold-replicas": Workload(
         "replicas",
@@ -230,6 +233,7 @@ WORKLOADS = {
         reads="MGET {a}string:0 {a}string:1",
         actions="promote save replace_replica fail_reads_of_replica cut_streams",
         faults=0.9,
+        marks="a replica stops|^a stream ",
     ),
     "deposed": Workload(
         "sync-cluster group",
@@ -241,7 +245,7 @@ WORKLOADS = {
         operations=(3, 4),
         faults=0.3,
         slowness=2,
-        marks="deposed|takes over",
+        marks="deposed|takes over|takeover|unconfirmed",
     ),
     "moves": Workload(
         "cluster cluster sync-cluster",
@@ -269,7 +273,7 @@ WORKLOADS = {
         operations=(3, 5),
         load_s=0.4,
         faults=0.3,
-        marks="query|shards",
+        marks="query|shards|range of slots|owner of its slot",
     ),
 }
 # Its reserve is several times the slack of the checks in room.py.
