@@ -28,8 +28,6 @@ SAMPLE = 12
 #: The calls of one pipeline; how often a command that has missed its state is tried, and drawn for each try.
 BATCH, TRIES, DRAWS = 12, 8, 200
 HASH = f"HSET <key> stays 0 {MEMBERS.replace(' ', ' 1 ')} 1; HIMPORT PREPARE row a b"
-#: A server takes the last two only from its log or its primary.
-UNSENT = *OF_CLIENTS, b"bitconvert", b"bitroarop"
 SLOT = key_slot(b"a")
 
 
@@ -43,7 +41,8 @@ class Prober(Client):
         self.state, self.is_of_fields, self.is_expired = state, "fields" in state, "expired" in state
         writes = [each for each in site.commands if each.code and each.flags & WRITE and each.key_specs]
         wanted = {each.full_name for each in writes if each.group == "hash" or not self.is_of_fields}
-        wanted -= {*UNSENT, *map(bytes.lower, self.calls.refused())}
+        # A server takes the two commands on bits only from its log or its primary.
+        wanted -= {*OF_CLIENTS, b"bitconvert", b"bitroarop", *map(bytes.lower, self.calls.refused())}
         wanted = sorted(name for name in wanted if not is_excused(name.decode(), templates.EXCUSED))
         self.wants_all = "meet_" in site.plan.workload.actions
         #: For each write that has not met the state yet: its calls of `repertoire`, each with its group.

@@ -200,11 +200,11 @@ async def fail_reads(site, chance) -> None:
 
 async def fail_reads_of_replica(site, chance) -> None:
     """Its stream stops at the first value that it cannot read, which may be in the middle of a transaction."""
-    victims = [site.victim(chance) for _ in range(9)]
-    for machine in [each for each in victims if site.followed_by(each)][:1]:
+    for machine in [*filter(site.followed_by, [site.victim(chance) for _ in range(9)])][:1]:
         site.strike(Cause.DISK, machine)
-        machine.disk.failing, before, end_s = {"read": 0.5}, machine.disk.failures, site.world.now + 0.6
-        while machine.disk.failures < before + 3 and site.world.now < end_s:
+        counters, end_s = machine.engine.stats.counters, site.world.now + 0.6
+        machine.disk.failing, errors = {"read": chance.choice([0.5, 0.8])}, counters.unexpected_errors
+        while counters.unexpected_errors == errors and site.world.now < end_s:
             await site.keep_busy(0.05)
         machine.disk.heal()
 

@@ -130,6 +130,7 @@ WORKLOADS = {
         features="tiny",
         without=f"{LIMITS} flushes sessions renamed hot-memory checkpoints defects",
         kinds="doc",
+        constants="MAX_CREDIT_BYTES=20; MIN_CREDIT_BYTES=20",
         clients="Writer",
         calls="PING",
         actions="meet_moving_keys",
