@@ -56,7 +56,7 @@ QUEUES = """RPUSH <queue> <many>; RPUSH <queue> <many>; LPUSH <queue> <many>; RP
     LSET <queue> <number> <value>; LINSERT <queue> <BEFORE|AFTER> <number> <member>; LREM <queue> <-1|0|2> <number>
     LTRIM <queue> <0|3|9> <-1|-4|-9>; LRANGE <queue> <number> <-1|99>; LPOS <queue> <number> RANK <1|-1>
     XADD <stream> 1-* f <job> & XADD <stream> 1-* f v & XADD <stream> 1-* g <value>; XTRIM <stream> MAXLEN <20|60>
-    XGROUP CREATE <stream> g 0 MKSTREAM & XREADGROUP GROUP g <consumer> COUNT 5 STREAMS <stream> >
+    XGROUP CREATE <stream> g 0 MKSTREAM & XREADGROUP GROUP g <consumer> COUNT <5|20> STREAMS <stream> >; DUMP <stream>
     XDEL <stream> <id> <id>; XACK <stream> g <id> <id> <id>; XAUTOCLAIM <stream> g <consumer> 0 0 COUNT 3"""
 
 
