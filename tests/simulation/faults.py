@@ -100,10 +100,11 @@ async def break_connections(site, chance) -> None:
 async def cut_streams(site, chance) -> None:
     """Streams to replicas and to the targets of moves end at chosen offsets.  All bytes before these arrive."""
     site.strike(Cause.NETWORK, *site.machines)
-    hosts, ended, wanted = {each.host for each in site.machines}, set(), chance.choice([1, 2, 3, 3])
+    hosts, ended = {each.host for each in site.machines}, set()
+    usual, last = chance.sample([chance.choice([1, 2]), 3], 2)
 
     def tap(transport, data: bytes) -> bytes:
-        ends = transport.address, transport.other.address
+        ends, wanted = (transport.address, transport.other.address), usual if len(ended) < 2 else last
         if transport in ended:
             return b""
         if len(ended) > 2 or {each.host for each in ends} - hosts or b"{" not in data or data[:1] != b"*":
@@ -199,11 +200,12 @@ async def fail_reads(site, chance) -> None:
 
 async def fail_reads_of_replica(site, chance) -> None:
     """Its stream stops at the first value that it cannot read, which may be in the middle of a transaction."""
-    victims = [site.victim(chance) for _ in range(9)]
-    for machine in [each for each in victims if site.followed_by(each)][:1]:
+    for machine in [*filter(site.followed_by, [site.victim(chance) for _ in range(9)])][:1]:
         site.strike(Cause.DISK, machine)
-        machine.disk.failing = {"read": 0.5}
-        await site.world.sleep(0.2)
+        counters, end_s = machine.engine.stats.counters, site.world.now + 0.6
+        machine.disk.failing, errors = {"read": chance.choice([0.5, 0.8])}, counters.unexpected_errors
+        while counters.unexpected_errors == errors and site.world.now < end_s:
+            await site.keep_busy(0.05)
         machine.disk.heal()
 
 
