@@ -47,29 +47,27 @@ def steps(text: str) -> list[Step]:
     return [(int(client), command) for client, _, commands in lines for command in script(commands)]
 
 
-def frame_end(data: bytes | bytearray, start: int = 0) -> int:
-    """The end of the reply that starts at `start`, or -1 while it is incomplete.  Iterative, so any depth is possible."""
-    position = start
-    pending = 1
-    while pending:
-        line_end = data.find(b"\r\n", position)
-        if line_end < 0:
-            return -1
-        kind = data[position]
+def _skip(data: bytes | bytearray, position: int, pending: int) -> tuple[int, int]:
+    """Skip `pending` values as far as they are complete.  Returns the new position and the number that are missing."""
+    while pending and (line_end := data.find(b"\r\n", position)) >= 0:
+        kind, end = data[position], line_end + 2
         if kind in _BULKS:
             length = int(data[position + 1 : line_end])
-            position = line_end + 2 + (length + 2 if length >= 0 else 0)
-            if position > len(data):
-                return -1
-        else:
-            if kind in _AGGREGATES:
-                count = int(data[position + 1 : line_end])
-                pending += max(count, 0) * _AGGREGATES[kind]
-                if kind == ord("|"):
-                    pending += 1  # an attribute precedes the reply it belongs to
-            position = line_end + 2
-        pending -= 1
-    return position
+            end += length + 2 if length >= 0 else 0
+            if end > len(data):
+                break
+        elif kind in _AGGREGATES:
+            pending += max(int(data[position + 1 : line_end]), 0) * _AGGREGATES[kind]
+            if kind == ord("|"):
+                pending += 1  # an attribute precedes the reply it belongs to
+        position, pending = end, pending - 1
+    return position, pending
+
+
+def frame_end(data: bytes | bytearray, start: int = 0) -> int:
+    """The end of the reply that starts at `start`, or -1 while it is incomplete.  Iterative, so any depth is possible."""
+    position, pending = _skip(data, start, 1)
+    return -1 if pending else position
 
 
 class Splitter:
@@ -77,18 +75,20 @@ class Splitter:
 
     def __init__(self) -> None:
         self._buffer = bytearray()
+        #: Where `_skip` goes on, so that a long reply is read only once.
+        self._position, self._pending = 0, 1
 
     def feed(self, data: bytes) -> list[bytes]:
         self._buffer += data
         frames = []
         start = 0
-        while start < len(self._buffer):
-            end = frame_end(self._buffer, start)
-            if end < 0:
-                break
-            frames.append(bytes(self._buffer[start:end]))
-            start = end
+        position, pending = _skip(self._buffer, self._position, self._pending)
+        while not pending:
+            frames.append(bytes(self._buffer[start:position]))
+            start = position
+            position, pending = _skip(self._buffer, start, 1)
         del self._buffer[:start]
+        self._position, self._pending = position - start, pending
         return frames
 
     @property
