@@ -32,7 +32,7 @@ from docs.models import MODELS
 from docs.preparations import BESIDE, COPIED, OWN_TESTS, PREPARATIONS
 from machines.forked_python import forked_python
 
-from oracle.servers import die_with_parent
+from oracle.servers import limited
 
 DOCUMENTED_PORTS = re.compile(r"\b(6379|638\d|70[01]\d|8081|9121|26379|2638\d)\b")
 SERVER_WITH_PORT = re.compile(r"^miniredis(-server)? (\S+ )?--port \d+")
@@ -201,14 +201,13 @@ class Session:
     def _run(self, words: list[str], typed: str) -> tuple[int, str]:
         """(exit status, output)"""
         done = subprocess.run(
-            words,
+            **limited(words),
             cwd=self.folder,
             env=self.env,
             input=typed.encode(),
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             timeout=self.SECONDS,
-            preexec_fn=die_with_parent,
         )
         return done.returncode, done.stdout.decode(errors="replace")
 
@@ -217,13 +216,12 @@ class Session:
         path = self.folder.parent / f"{self.folder.name}-{len(self._running)}.log"
         with path.open("wb") as out:
             process = subprocess.Popen(
-                self._words("exec env " + self.placed(command)),
+                **limited(self._words("exec env " + self.placed(command))),
                 cwd=self.folder,
                 env=self.env,
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=subprocess.STDOUT,
-                preexec_fn=die_with_parent,
             )
         self._running.append((process, path))
         wanted = [f"...{READY[program_of(command)]}...", *self.placed(expected).splitlines()]

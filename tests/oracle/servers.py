@@ -59,8 +59,14 @@ else:
             ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
-#: Does the same as `die_with_parent` without a fork of the test process, which takes longer than a server's start.
-SETPRIV = shutil.which("setpriv")
+PRLIMIT, SETPRIV = shutil.which("prlimit"), shutil.which("setpriv")
+
+
+def limited(words: Sequence[str]) -> dict[str, object]:
+    """Arguments for Popen with the effect of `die_with_parent`, if possible without the slow fork of the test process."""
+    if PRLIMIT and SETPRIV:
+        return {"args": [PRLIMIT, f"--as={MEMORY_BYTES}", SETPRIV, "--pdeathsig", "KILL", *words]}
+    return {"args": words, "preexec_fn": die_with_parent}
 
 
 def until(holds: Callable[[], object]) -> None:
@@ -87,18 +93,8 @@ class ServerProcess:
 
     def _run(self) -> subprocess.Popen[bytes]:
         words = [word.format(port=self.port, dir=self.folder) for word in self.command]
-        process = subprocess.Popen(
-            [SETPRIV, "--pdeathsig", "KILL", *words] if SETPRIV else words,
-            stdin=subprocess.DEVNULL,
-            stdout=self._output,
-            stderr=subprocess.STDOUT,
-            cwd=self.folder,
-            env=self._env,
-            preexec_fn=None if SETPRIV else die_with_parent,
-        )
-        if SETPRIV:
-            resource.prlimit(process.pid, resource.RLIMIT_AS, (MEMORY_BYTES, MEMORY_BYTES))
-        return process
+        streams = {"stdin": subprocess.DEVNULL, "stdout": self._output, "stderr": subprocess.STDOUT}
+        return subprocess.Popen(**limited(words), cwd=self.folder, env=self._env, **streams)
 
     def __enter__(self) -> ServerProcess:
         return self

@@ -23,7 +23,7 @@ from machines.forked_python import forked_python
 from miniredis.formats.aof import MAX_ANNOTATION
 from miniredis.formats.manifest import parse_manifest
 
-from oracle.servers import die_with_parent, free_port
+from oracle.servers import free_port, limited
 from oracle.wire import SocketConnection, encode
 
 ROUNDS = int(os.environ.get("MINIREDIS_CRASH_ROUNDS", "3"))
@@ -43,12 +43,11 @@ class Victim:
         options = ["--port", str(self.port), "--dir", str(folder), "--bind", "127.0.0.1", "--save", "", *words]
         with self.output.open("ab") as output:
             self.process = subprocess.Popen(
-                [*program, *options],
+                **limited([*program, *options]),
                 stdout=output,
                 stderr=subprocess.STDOUT,
                 env={**os.environ, "PYTHONPATH": "" if PROGRAM else LIBRARY},
                 cwd=folder,
-                preexec_fn=die_with_parent,
             )
         self.pid = self.process.pid
 

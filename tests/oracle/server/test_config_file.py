@@ -13,7 +13,7 @@ from miniredis.config.arguments import UsageError, parse_arguments
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
 
-from oracle.servers import DEBIANS_SERVER, ServerProcess, die_with_parent
+from oracle.servers import DEBIANS_SERVER, ServerProcess, limited
 
 
 def our_config(words: list[str], text: str = "") -> Config:
@@ -81,12 +81,11 @@ def test_an_invalid_line_stops_the_start_with_the_message_of_redis(tmp_path: Pat
     # Redis 8 has one more log level; its build here reports less about other lines.
     program = reference_servers.command("redis8") if line.startswith("loglevel") else [DEBIANS_SERVER]
     done = subprocess.run(
-        [*program, str(path)],
+        **limited([*program, str(path)]),
         env=reference_servers.environment(),
         capture_output=True,
         timeout=20,
         cwd=tmp_path,
-        preexec_fn=die_with_parent,
     )
     theirs = (done.stderr + done.stdout).decode().strip().splitlines()
     theirs = theirs[next(number for number, each in enumerate(theirs) if "FATAL CONFIG" in each) + 1 :]
