@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import pytest
 
+from machines.engines import build_engine_quickly
 from miniredis.testing.memory import MemoryServer
 
 from commands.recording import Record
@@ -50,6 +51,9 @@ class CommandClient(OurConnection):
 
 class CommandServer(MemoryServer):
     """The server of one test."""
+
+    def __init__(self, *arguments, **options) -> None:
+        super().__init__(*arguments, **options, build=build_engine_quickly)
 
     def client(self, resp: int = 2) -> CommandClient:
         return CommandClient(self, resp)

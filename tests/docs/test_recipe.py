@@ -11,8 +11,9 @@ from docs.blocks import ROOT, blocks_of
 from miniredis import commands
 from miniredis.app import assembly
 from miniredis.commands import strings
+from miniredis.testing.memory import MemoryServer
 
-from commands.conftest import CommandServer
+from commands.conftest import CommandClient
 
 
 def test_a_new_module_adds_its_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -24,4 +25,4 @@ def test_a_new_module_adds_its_command(tmp_path: Path, monkeypatch: pytest.Monke
     monkeypatch.setattr(assembly, "COMMAND_GROUPS", assembly.COMMAND_GROUPS + new)
     names = {}
     exec(test, names)
-    names["test_strrev_reverses_a_string"](CommandServer().client())
+    names["test_strrev_reverses_a_string"](CommandClient(MemoryServer()))

@@ -1,4 +1,4 @@
-"""Engines for the harnesses that start thousands of servers."""
+"""Engines for the fixtures and harnesses that start thousands of servers."""
 
 from unittest.mock import patch
 

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 from config.building import config_with
+from machines.engines import build_engine_quickly
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.config.config import Config
 from miniredis.modules.api import CommandGroup, Context, Module
@@ -24,7 +25,7 @@ def configured(*modules: bytes, **settings: bytes) -> Config:
 def server_of(config: Config, start_ms: int = START_MS) -> MemoryServer:
     """Its modules are not looked for among the entry points, for which all installed packages would be read."""
     with patch("importlib.metadata.entry_points", lambda **chosen: []):
-        return MemoryServer(config, start_ms=start_ms)
+        return MemoryServer(config, start_ms=start_ms, build=build_engine_quickly)
 
 
 def serving(*modules: bytes, **settings: bytes) -> tuple[MemoryServer, MemoryClient]:

@@ -336,7 +336,7 @@ def test_the_slow_log_has_the_total_time_of_a_script(client: CommandClient, serv
     client(b"CONFIG", b"SET", b"slowlog-log-slower-than", b"1000000")
     client(b"EVAL", b"for i = 1, 3 do redis.call('echo', 'x') end", b"0")
     assert client(b"SLOWLOG", b"LEN") == b":0\r\n"
-    server.engine.commands.by_name[b"echo"].run = lambda ctx, argv: server.clock.advance(0.5)
+    server.engine.commands.named(b"echo").run = lambda ctx, argv: server.clock.advance(0.5)
     client(b"EVAL", b"for i = 1, 3 do redis.call('echo', 'x') end", b"0")
     assert b":1500000\r\n" in client(b"SLOWLOG", b"GET")
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from twisted.internet.defer import Deferred
 
+from machines.engines import build_engine_quickly
 from miniredis.cluster.migration.moving import (
     Listener,
     NotConnected,
@@ -126,8 +127,8 @@ class Pair:
     """Two servers; `call` runs a command on the one that MIGRATE moves keys from."""
 
     def __init__(self, server: MemoryServer | None = None) -> None:
-        self.server = server or MemoryServer()
-        self.remote = MemoryServer()
+        self.server = server or MemoryServer(build=build_engine_quickly)
+        self.remote = MemoryServer(build=build_engine_quickly)
         self.links = MemoryLinks(self.remote)
         self.server.engine.parts.add(self.links)
         self.client = self.server.connect()
