@@ -4,6 +4,7 @@ A *place* is a database and a key; definitions of indexes and functions have pla
 *facts*, each with the time at which it expires.  Two states agree if they differ only in facts that have expired.
 """
 
+from miniredis.datatypes.arrays import ArrayValue
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
@@ -44,7 +45,8 @@ def state_at(engine, place) -> frozenset:
     end, kept = NEVER if expiry < 0 else expiry, database.kept.contains(key) and key != EVENTS
     items = _items(value)
     if items is None:
-        return frozenset([(end, expiry, (kept, _content(engine, value)))])
+        messages = [(min(end, at), expiry, message) for at, message in _messages(value)]
+        return frozenset([(end, expiry, (kept, _content(engine, value))), *messages])
     expiries = value.expiries() if value.has_expiries() else {}
     facts = [(min(end, at), expiry, (kept, item, items.pop(item), at)) for item, at in expiries.items()]
     return frozenset([*facts, (end, expiry, (kept, *sorted(items.items())))] if items else facts)
@@ -71,7 +73,8 @@ def _content(engine, value):
         return _stream(value)
     if isinstance(value, Digest):  # a read or a save merges its centroids
         return "digest", value.compression, value.lowest, value.highest, value.merged_weight + value.waiting_weight
-    return "module", value.type_name(), engine.keyspace.values.digest(value, -1)
+    cursor = value.cursor if isinstance(value, ArrayValue) else None
+    return "module", value.type_name(), engine.keyspace.values.digest(value, -1), cursor
 
 
 def _stream(value: StreamValue) -> tuple:
@@ -96,6 +99,14 @@ def _stream(value: StreamValue) -> tuple:
     blocks = value.all_blocks()
     entries = [(entry.id, *entry.items) for block in blocks for entry in block.all_entries() if not entry.is_deleted]
     return "stream", value.last_id, value.max_deleted_id, value.entries_added, *groups, *entries
+
+
+def _messages(value):
+    """The messages whose repetition a stream knows (XADD IDMP), each with the time at which it forgets them."""
+    producers = value.producers if isinstance(value, StreamValue) else None
+    for name in producers.names() if producers else ():
+        for message, entry_id in producers.messages(name):
+            yield (entry_id >> 64) + 1000 * producers.seconds, ("message", name, message, entry_id)
 
 
 def _definitions(engine):
