@@ -429,16 +429,19 @@ class Move:
             else:
                 moved.append(key)
         for key, reply in zip(self._marked, replies[self._prefix + len(self._sent) + 1 :: 2], strict=True):
-            if (
-                isinstance(reply, ReplyError)
-                and reply.message.startswith((b"OOM", b"ERR no such key"))
-                and key in moved
-            ):
+            if isinstance(reply, ReplyError) and key in moved and self._has_lost_mark(key, reply):
                 moved.remove(key)
                 problem = problem or reply
         self._moved += moved
         self._refusal = problem
         Deferred.fromCoroutine(self._send_long(target)).addErrback(self._failed, target)
+
+    def _has_lost_mark(self, key: bytes, error: ReplyError) -> bool:
+        """Whether the target had no room for a protected key.  It also lacks a key that has expired on its way."""
+        self.engine.begin_turn()
+        db = self.engine.keyspace.databases[self.db_index]
+        is_alive = db.table.contains(key) and not db.is_expired(key)
+        return is_alive and error.message.startswith((b"OOM", b"ERR no such key"))
 
     async def _send_long(self, target: Target) -> None:
         engine, request = self.engine, self.request

@@ -17,6 +17,7 @@ from miniredis.cluster.migration.moving import (
 )
 from miniredis.modules.api import call_commands, server_of, sleep
 from miniredis.resp.encoder import encode_command
+from miniredis.resp.errors import ReplyError
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import serving_code
@@ -189,6 +190,18 @@ def test_a_protected_key_stays_if_it_fills_the_target(pair: Pair, policy: bytes)
     pair.call(b"BLESS", b"SET", b"k", b"NO-EVICT")
     assert pair.migrate().startswith(b"-")
     assert pair.call(b"EXISTS", b"k") == b":1\r\n"
+
+
+def test_a_protected_key_that_expires_on_its_way_is_no_error(pair: Pair) -> None:
+    pair.server.engine.role.mode = b"cluster"
+    pair.call(b"SET", b"k", b"v", b"PX", b"5")
+    pair.call(b"BLESS", b"SET", b"k", b"NO-EVICT")
+    assert pair.call(b"MIGRATE", b"other", b"6379", b"k", b"0", b"1000") == b""
+    pair.server.advance(0.005)
+    gone = ReplyError(b"ERR no such key")
+    pair.links.asked[0].reply_to = lambda argv, reply: gone if argv[0] == b"BLESS" else reply
+    pair.answer()
+    assert pair.client.received() == OK
 
 
 def test_migrate_copy_keeps_the_key(pair: Pair) -> None:
