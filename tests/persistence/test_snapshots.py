@@ -152,6 +152,15 @@ def test_writes_are_refused_after_a_failed_snapshot(start, disk, tmp_path):
     assert client.run("SET a 2") == b"+OK\r\n"
 
 
+def test_a_failed_snapshot_refuses_writes_as_soon_as_save_points_count_again(start):
+    server = start(disk := FaultyDisk(), save="600 1", appendonly="yes", hot_memory="1mb")
+    disk.fails = lambda number, name: name == "write"
+    server.finish("BGSAVE")
+    disk.fails = lambda number, name: False
+    assert server.client().run("SET a 1") == b"+OK\r\n"
+    assert server.client().run_all("CONFIG SET hot-memory 0", "SET a 2").startswith(b"-MISCONF Redis is configured")
+
+
 def test_writes_return_without_a_save_point_when_the_disk_works_again(start: Start) -> None:
     server = start(disk := FaultyDisk(), save="600 1")
     client = server.client()
