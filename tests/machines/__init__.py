@@ -2,6 +2,8 @@
 
 A coroutine with the argument `site` is such a test.  Its only other arguments are those of `parametrize`.
 
+    from simulation.process import End
+
     async def test_a_write_survives_a_power_cut(site):
         server = await site.start(appendonly="yes", appendfsync="always")
         await server.run("SET k v")

@@ -178,3 +178,16 @@ async def test_promise_that_is_not_on_disk_does_not_count(site, call):
     assert "sync_state_file" in witness.problems()
     witness.disk.heal()
     await candidate.run("REPLICAOF NO ONE")
+
+
+async def test_a_primary_that_returns_selects_its_database_again(site):
+    one = await site.start()
+    two, three = await site.start_replica(one), await site.start_replica(one)
+    for primary, other, db in (one, two, 1), (two, one, 2), (one, two, 1):
+        await primary.run("REPLICAOF NO ONE")
+        for replica in other, three:
+            await replica.run(f"REPLICAOF {primary.host} 6379")
+            await replica.shows(master_link_status="up")
+        await primary.run(f"SELECT {db}", "INCR n")
+        await site.sleep(0.3)
+        assert three.data() == primary.data()

@@ -56,6 +56,7 @@ class Plan:
         #: The number of earlier seeds with this workload.
         self.turn = turn = turn * order.count(self.workload_name) + order[:at].count(self.workload_name)
         workload, installations = self.workload, self.workload.installations.split()
+        assert installation in (None, *installations), f"the workload {order[at]} runs only on {workload.installations}"
         self.installation = installation or installations[turn % len(installations)]
         self.features = {name for name, share in FEATURES.items() if chance.random() < share}
         if self.features & {"hot-memory", "maxdisk", "maxmemory"} and chance.random() < 0.4:

@@ -69,7 +69,10 @@ def parse_options() -> argparse.Namespace:
         help="only seeds with these features or kinds of data: %(choices)s",
     )
     parser.add_argument(
-        "--actions", type=actions_in, default=[], help="only these operations or faults, such as reshard,cut_power"
+        "--actions",
+        type=actions_in,
+        default=[],
+        help="of operations, and of faults, only these where any fits: reshard,cut_power",
     )
     parser.add_argument(
         "--workloads", type=workloads_in, default=[], help=f"only these workloads, of {','.join(WORKLOADS)}"
