@@ -29,7 +29,7 @@ def cut(manifest: str) -> str:
 
 
 def drop_keys(manifest: str) -> str:
-    return f"{_command('--fix --force', manifest)} drops only the damaged keys of that segment, and names them"
+    return f"{_command('--fix --force', manifest)} drops only the damaged keys of that segment"
 
 
 def empty_base(manifest: str) -> str:

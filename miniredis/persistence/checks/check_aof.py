@@ -288,7 +288,7 @@ class LogCheck:
             return
         if not options.fix or not self._manifest_path:
             raise LogCheckError(
-                "--fix with the manifest drops the damaged keys, and --renew-checksums accepts any edit."
+                "--fix with the manifest drops the damaged keys, and --renew-checksums accepts edits of whole records."
             )
         self._replace_segment(entry, self._repaired(entry))
 
