@@ -204,9 +204,10 @@ class SegmentStore(Backings):
         found = [pin.backing.paged.by_key.get(pin.key) for pin in self.pinned.pins]
         return sum([paged.clean_bytes for paged in found if paged is not None and paged.commands is None])
 
-    def unrecorded_bytes(self) -> int:
-        """The growth that INFO shows.  It is capped, because the values may compress."""
-        return min(self.account.growth(), max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES))
+    def likely_growth(self, unknown: int) -> int:
+        """The growth that INFO shows.  It is capped, because the values may compress; but renamed ones return whole."""
+        removed = self.freed_page_bytes() + sum([backing.deleted_bytes for backing in self.backings])
+        return min(unknown, removed + max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES))
 
     def pressure(self) -> int:
         """How many quarters of `unsaved_limit` the changed keys take."""

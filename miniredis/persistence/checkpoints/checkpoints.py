@@ -161,6 +161,10 @@ class Checkpoints:
         #: the waste bounded.
         self._merges_until = 0
         self._written_before = 0
+        #: Set from a blocking spill until no operation runs and the manifest lists all segments.
+        self._has_spilled = False
+        #: Whether an operation was running at the last `review`.
+        self._was_busy = False
         self._retry_ms = 0
         #: Whether files are replaced despite `holds_files`.  Set from a lack of room until the merges after the next
         #: checkpoint have ended.
@@ -223,7 +227,18 @@ class Checkpoints:
         if self.is_closing:
             self.room.evict_excess()
         self.segments.open_more()
+        self._make_way_for_merges(is_busy)
         self.room.review(is_busy, self.is_closing, self.failure, segment_bytes(store.account.data()))
+
+    def _make_way_for_merges(self, is_busy: bool) -> None:
+        """If spills have left much waste, let writers wait until the checkpoint and the merges after it have ended.
+
+        Another spill would keep the merges from beginning (invariants 6 and 12).
+        """
+        may_go_on, self._was_busy = is_busy or self._was_busy, is_busy
+        self._has_spilled = self._has_spilled and (may_go_on or not self.store.is_committed())
+        is_exposed = self._has_spilled and may_go_on
+        self.room.gate.needs_merges = is_exposed and self.room.all_segment_bytes() > 2 * self.store.account.data()
 
     def _move_values(self, is_busy: bool) -> None:
         """Cool values; or, if the keys have become small, load them all and give the segments up."""
@@ -419,6 +434,7 @@ class Checkpoints:
         if self._engine.keyspace.clock.steady_ms < self._retry_ms:
             return
         self._finish_writing()
+        self._has_spilled = True
         form = self._form(keyspace)
         view = KeyspaceView(form, lambda: False, 0)
 

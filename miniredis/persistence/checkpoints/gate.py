@@ -35,7 +35,7 @@ from miniredis.resp.errors import ReplyError
 CHECKPOINT_PRESSURE: Final = 1
 #: From this pressure on, writers wait.
 WAITING_PRESSURE: Final = 2
-#: From this pressure on, a writer that cannot wait writes segments itself.
+#: With hot-memory, a writer that cannot wait writes segments itself from this pressure on.
 BLOCKING_PRESSURE: Final = 3
 #: A write that may pass maxdisk is forced only after this time, in which a checkpoint should have shown the size.
 PATIENCE_NS: Final = 2_000_000_000
@@ -94,6 +94,8 @@ class DiskGate(Rule):
         self.is_stuck = False
         #: Set while the log takes so much of a nearly full disk that writers must wait for a checkpoint.
         self.is_log_long = False
+        #: Set while writers must wait for merges, which a further spill would hold up.
+        self.needs_merges = False
         self._failed_looks: int = 0
         self._dirty: int = 0
         self._pressure: int = 0
@@ -155,14 +157,14 @@ class DiskGate(Rule):
         before = store.account.dirty
         store.measure()
         store.make_room(0, max(store.account.dirty - before, 0) + COOLED_BYTES)
-        pressure = max(store.pressure(), WAITING_PRESSURE if self.is_log_long else 0)
+        pressure = max(store.pressure(), WAITING_PRESSURE if self.is_log_long or self.needs_merges else 0)
         if pressure > self._pressure:
             self._wake()
         self._pressure = pressure
 
     def _wait_if_needed(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if not session.may_wait() or self._engine.delivery.nesting > 0 or session.gates & GATE_PRIMARY_LINK:
-            if self._pressure >= BLOCKING_PRESSURE and command.flags & WRITE:
+            if self._pressure >= BLOCKING_PRESSURE and command.flags & WRITE and self._store.limit > 0:
                 self._spill()
                 self._note_changes()
             return None

@@ -225,11 +225,11 @@ class Room(RoomPolicy):
         """Whether a limit needs the changed values on disk."""
         store = self._store
         if store.disk_limit > 0:  # first, since any checkpoint needs max_page_waste
-            is_short = not self._engine.memory_limit.eviction.has_candidates() and (
-                store.account.data() > store.disk_limit - store.disk_limit // RESERVE_PART
-            )
+            with_patches = store.account.data() + store.account.dirty_overhead
+            is_short = with_patches > store.disk_limit - store.disk_limit // RESERVE_PART
             store.max_page_waste = max(store.disk_limit // DOUBT_PART, MIN_SLACK_BYTES) if is_short else 0
-            if 0 < store.max_page_waste < max(store.account.growth(), store.freed_page_bytes()):
+            is_in_doubt = 0 < store.max_page_waste < max(store.account.growth(), store.freed_page_bytes())
+            if is_in_doubt and not self._engine.memory_limit.eviction.has_candidates():
                 return True
             if self._unknown_excess() > _slack(store.disk_limit):
                 return True
@@ -250,17 +250,20 @@ class Room(RoomPolicy):
         store.measure()
         if store.disk_limit > 0 and self._engine.memory_limit.eviction.has_candidates():
             return store.account.on_disk()
-        return store.account.on_disk() + store.unrecorded_bytes()
+        return store.account.on_disk() + store.likely_growth(self._unknown_bytes())
 
     def disk_excess(self) -> int:
         self._store.measure()
         return 0 if self.is_passive else self._store.account.on_disk() - self._store.disk_limit
 
+    def _unknown_bytes(self) -> int:
+        """The pages of a value with a new key count in `on_disk` only when a head of that key lists them."""
+        placed = self._engine.keyspace.statistics.placed_page_bytes - self._placed_in_heads
+        return self._store.account.growth() + placed
+
     def _unknown_excess(self) -> int:
         """The bytes of the changes that lie beyond maxdisk if they do not compress."""
-        # The pages of a value with a new key count in `on_disk` only when a head of that key lists them.
-        placed = self._engine.keyspace.statistics.placed_page_bytes - self._placed_in_heads
-        unknown = self._store.account.growth() + placed
+        unknown = self._unknown_bytes()
         return min(self._store.account.on_disk() + unknown - self._store.disk_limit, unknown)
 
     def _is_unsure(self) -> bool:
@@ -281,9 +284,9 @@ class Room(RoomPolicy):
         limit = self._store.disk_limit
         if self.reserve.is_spent or self.is_disk_short():
             return True
-        return is_closing and limit > 0 and self._segment_bytes() > limit + limit // WASTE_PART
+        return is_closing and limit > 0 and self.all_segment_bytes() > limit + limit // WASTE_PART
 
-    def _segment_bytes(self) -> int:
+    def all_segment_bytes(self) -> int:
         return sum([int(each.total_bytes) for each in self._store.segments.values() if not each.is_replaced])
 
     def has_room_for_snapshot(self) -> bool:
@@ -359,7 +362,7 @@ class Room(RoomPolicy):
         self.gate.is_stuck = is_full or len(failure) > 0
 
     def _has_reserve(self) -> bool:
-        return not self.is_passive and (self.has_limits() or self._segment_bytes() >= RESERVING_BYTES)
+        return not self.is_passive and (self.has_limits() or self.all_segment_bytes() >= RESERVING_BYTES)
 
     def review(self, is_busy: bool, is_closing: bool, failure: str, segment_size: int) -> None:
         """Resize the reserve, and let writers go on.  `failure` is the cause if the last checkpoint has failed."""
@@ -377,12 +380,11 @@ class Room(RoomPolicy):
                 reserve.keep(self._working_bytes() if self.has_limits() else plain_bytes)
             if self.has_limits():
                 reserve.watch_disk(is_near=self.disk_shortage() > -ROOMY_BYTES)
-        if store.max_page_waste > 0 and store.account.on_disk() > store.disk_limit:
-            for _, backing in store.current():
-                backing.fold_patches(store.max_page_waste)
+        for _, backing in store.current() if store.max_page_waste > 0 else []:
+            backing.fold_patches(store.max_page_waste)
         is_waiting = store.pressure() >= WAITING_PRESSURE or self._is_unsure()
         self._note_disk(reserve.is_spent, failure if is_waiting else "")
-        self.gate.release_writers(is_forced=not is_busy)
+        self.gate.release_writers(is_forced=not (is_busy or self.gate.needs_merges))
 
     def note_checkpoint(self) -> None:
         self._placed_in_heads = self._placed_at_begin
@@ -422,7 +424,7 @@ class Room(RoomPolicy):
         self.stop_cooling()
         self.gate.close()
         self.reserve.release()
-        if is_last_close and not self.is_passive and self._segment_bytes() >= RESERVING_BYTES:
+        if is_last_close and not self.is_passive and self.all_segment_bytes() >= RESERVING_BYTES:
             self.reserve.leave_for_start()
 
 

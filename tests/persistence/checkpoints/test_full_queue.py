@@ -5,6 +5,7 @@ import shutil
 import tracemalloc
 from hashlib import sha1
 from itertools import count, takewhile
+from random import Random
 from unittest.mock import Mock
 
 import pytest
@@ -606,10 +607,37 @@ def test_the_pages_of_a_list_count_as_soon_as_it_has_another_key_or_is_loaded(be
     server.checkpoint()
     limit = figure(server, "disk_data_bytes") * (2 if "COPY" in line else 1) + len(VALUE) // 2
     assert client.run(f"CONFIG SET maxdisk {limit}") == OK and client.run(line) in (OK, b":1\r\n")
+    assert figure(server, "disk_data_bytes") >= 200 * len(VALUE)
     if line == "SAVE":
         shutil.rmtree(server.folder / "appendonlydir")
         client = (server := begin("restored", maxdisk=str(limit), hot_memory="3mb")).client()
     assert send(server, client, [[b"SET", b"a", VALUE * 3], [b"SET", b"b", VALUE]]).startswith(OK + b"-OOM")
+
+
+def test_a_cache_writes_a_hash_whole_instead_of_evicting_it_for_its_patches(begin):
+    client = (server := begin(maxdisk="1mb", hot_memory="9mb", maxmemory_policy="allkeys-lru")).client()
+    for number in range(100):
+        assert b"-" not in send(server, client, [[b"HSET", b"h", b"%d" % (number % 40), VALUE]])
+        if number >= 40 and number % 3 == 0:
+            server.checkpoint()
+    assert client.run("HLEN h") == b":40\r\n" and b"evicted_keys:0" in client.run("INFO stats")
+
+
+@pytest.mark.parametrize(("hot_memory", "has_pages"), [("0", False), ("9mb", False), ("9mb", True)])
+def test_scripts_that_spill_during_each_checkpoint_leave_merges_their_turn(begin, hot_memory, has_pages):
+    client = (server := begin(maxdisk="4mb", **PLAIN | {"hot_memory": hot_memory})).client()
+    script = b"for i = 1, 4 do redis.call('SET', i, string.rep('x', 400000)) end "
+    if has_pages:
+        send(server, client, [[b"HSET", b"q", *[word for n in range(80) for word in (b"%d" % n, VALUE)]]])
+        script = b"redis.call('RENAME', 'q', 't') redis.call('RENAME', 't', 'q') "
+    server.keeps_threads, random, sizes = True, Random(1), []
+    for _ in range(120):
+        if client.session.waiting is None:
+            client.call(b"EVAL", script + b"return redis.call('INCR', 'n')", b"0")
+        server.poll()
+        server.step(random)
+        sizes.append(sum(path.stat().st_size for path in server.folder.glob("*/*.seg.aof")))
+    assert 3 * MB < max(sizes) < 16 * MB
 
 
 @pytest.mark.only_compiled
