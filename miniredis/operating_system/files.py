@@ -45,7 +45,11 @@ def open_temporary(path: str) -> int:
     if sys.platform == "win32":
         return win32.open_file(path, flags | os.O_TEMPORARY)
     descriptor = open_file(path, flags, 0o600)
-    os.unlink(path)
+    try:
+        os.unlink(path)
+    except OSError:
+        os.close(descriptor)
+        raise
     return descriptor
 
 

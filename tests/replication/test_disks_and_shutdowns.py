@@ -186,8 +186,16 @@ async def test_a_primary_that_returns_selects_its_database_again(site):
     for primary, other, db in (one, two, 1), (two, one, 2), (one, two, 1):
         await primary.run("REPLICAOF NO ONE")
         for replica in other, three:
-            await replica.run(f"REPLICAOF {primary.host} 6379")
+            await replica.run(f"REPLICAOF {primary.host} {PORT}")
             await replica.shows(master_link_status="up")
         await primary.run(f"SELECT {db}", "INCR n")
         await site.sleep(0.3)
         assert three.data() == primary.data()
+
+
+async def test_a_replica_that_cannot_unlink_its_temporary_file_closes_it(site):
+    primary, replica = await site.start(), await site.start()
+    before, replica.disk.failing = len(replica.process.open_files()), {"rename": 1}
+    await replica.run(f"REPLICAOF {primary.host} {PORT}")
+    await site.sleep(8)
+    assert replica.figure("master_link_status") == "down" and len(replica.process.open_files()) == before
