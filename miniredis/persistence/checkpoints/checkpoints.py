@@ -231,13 +231,13 @@ class Checkpoints:
         self.room.review(is_busy, self.is_closing, self.failure, segment_bytes(store.account.data()))
 
     def _make_way_for_merges(self, is_busy: bool) -> None:
-        """If spills have left much waste, let writers wait until the checkpoint and the merges after it have ended.
+        """If spills have left much waste, let writers wait for a checkpoint and for the merges that have priority.
 
-        Another spill would keep the merges from beginning (invariants 6 and 12).
+        Another spill would keep these from beginning (invariants 6 and 12).  Further merges could take minutes.
         """
         may_go_on, self._was_busy = is_busy or self._was_busy, is_busy
         self._has_spilled = self._has_spilled and (may_go_on or not self.store.is_committed())
-        is_exposed = self._has_spilled and may_go_on
+        is_exposed = self._has_spilled and may_go_on and (self.prefers_merge() or not self.store.is_committed())
         self.room.gate.needs_merges = is_exposed and self.room.all_segment_bytes() > 2 * self.store.account.data()
 
     def _move_values(self, is_busy: bool) -> None:
