@@ -266,6 +266,7 @@ class PrimaryConnection(ConnectionUser):
             if incoming.has_begun:
                 self.history.is_whole = False
                 self._was_emptied = True
+                self.take_libraries([])
             incoming.give_up()
         stream = self.stream
         if stream is not None:

@@ -124,6 +124,8 @@ def test_bad_snapshot_deletes_data_only_if_the_replica_flushes_first(world, prim
         "lost": good,
     }
     replica.call("CONFIG", "SET", "repl-diskless-load", mode)
+    own = b"#!lua name=own\nredis.register_function('f', function() end)"
+    replica.engine.scripting.functions.load_library(own, replace=False)
     link.hang_up()
     link, sent = primary.asked(), FULL + sized(bad[damage])
     for start, end in pairwise([0, *range(50, 80, 3), -20]):  # also within the version
@@ -137,6 +139,7 @@ def test_bad_snapshot_deletes_data_only_if_the_replica_flushes_first(world, prim
         replica.follow(primary)
     is_flushed = mode == "flush-before-load" and damage != "version"
     assert replica.call("DBSIZE") == b":%d\r\n" % (0 if is_flushed else KEYS)
+    assert (replica.call("FUNCTION", "LIST") == b"*0\r\n") == is_flushed
     assert primary.asked().heard[-1] == ("PSYNC ? -1" if is_flushed else f"PSYNC {ID} 8")
     synchronise(primary, replica, good)
 
