@@ -239,6 +239,8 @@ class Checkpoints:
         self._has_spilled = self._has_spilled and (may_go_on or not self.store.is_committed())
         is_exposed = self._has_spilled and may_go_on and (self.prefers_merge() or not self.store.is_committed())
         self.room.gate.needs_merges = is_exposed and self.room.all_segment_bytes() > 2 * self.store.account.data()
+        if self.room.gate.needs_merges and not is_busy:
+            self.wake()  # to let them go on at once if no merge begins
 
     def _move_values(self, is_busy: bool) -> None:
         """Cool values; or, if the keys have become small, load them all and give the segments up."""
