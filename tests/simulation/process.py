@@ -79,8 +79,8 @@ class Process:
                 call()
             world.is_observing = True
             self.machine.after_turn()
-        except Exception:
-            world.require(self.ending, f"The reactor of {self.machine} gets an exception\n{traceback.format_exc()}")
+        except Exception as problem:
+            world.require(self.ending, f"The reactor of {self.machine} gets {problem!r}\n{traceback.format_exc()}")
         world.process, world.is_observing = None, False
         self.busy_until = world.now + self.spent_s + TURN_S
         world.digest.update(f"{self.host} {self.busy_until:f}".encode())
