@@ -65,3 +65,10 @@ def test_a_header_is_found_where_a_release_found_it_and_no_row_is_lost_silently(
             assert "--header-line" in told and of_0_5[seed] == layouts.TOO_LOW, layouts.layout(seed)
         if of_0_4[seed] == layouts.RIGHT:
             assert layouts.verdict_of(seed, like_0_4=True)[0] == layouts.RIGHT, layouts.layout(seed)
+
+
+@pytest.mark.parametrize("name", ["tables.jsonl", "searches.jsonl", "layouts.txt"])
+def test_release_0_8_has_the_final_guesses(name):
+    """So the tests that compare with release 0.7 also compare with this one."""
+    files = Path(__file__).parent / "files"
+    assert (files / "92397c53" / name).read_bytes() == (files / COMMITS[FINAL] / name).read_bytes()

@@ -12,9 +12,9 @@ from released import transfers
 
 pytestmark = pytest.mark.slow
 
-EARLIER, LATER, *NEWEST = (
+EARLIER, LATER, *NEWEST, LATEST = (
     json.loads((Path(__file__).parent / "files" / release / "transfers.json").read_text())
-    for release in ("3299fbaa", "8f8a466b", "d5e0b395", "1ebbb7c0", "541c549a")
+    for release in ("3299fbaa", "8f8a466b", "d5e0b395", "1ebbb7c0", "541c549a", "92397c53")
 )
 #: The cases in which 0.3 and 0.4 differ, and in which parts.  The later result holds; --like 0.3 gives the other.
 DIFFERENCES = {
@@ -44,6 +44,7 @@ STOPPED = ("replace without IDs", "repeated id beside a unique sku")
 @pytest.mark.parametrize("name", transfers.CASES)
 def test_a_released_command_line_gives_the_same_result(server, name):
     result = transfers.run_case(name, server)
+    assert result == LATEST[name]
     # Since 0.8, --replace says what it drops, --index shows a second query, and an export no longer names the files
     # of 0.3.
     remove_notes(result, ("Dropped:", "  1: the field 'old'; --update", "For any text: FT.SEARCH "))
