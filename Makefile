@@ -20,7 +20,9 @@ COVERAGE ?=
 NIGHTLY ?=
 
 # Every pip that is called from here, and those that build packages for it, installs these versions: `make pins`.
-export PIP_CONSTRAINT := $(CURDIR)/tests/constraints.txt
+# It is a URL because pip splits a path at its blanks.
+HERE_URL := file://$(shell pwd | sed 's/%/%25/g; s/ /%20/g; s/[\#]/%23/g; s/?/%3F/g')
+export PIP_CONSTRAINT := $(HERE_URL)/tests/constraints.txt
 export PIP_BUILD_CONSTRAINT := $(PIP_CONSTRAINT)
 # For a build with the tools of the environment itself, where pip refuses such constraints.
 NOT_ISOLATED := PIP_BUILD_CONSTRAINT=
@@ -28,6 +30,8 @@ NOT_ISOLATED := PIP_BUILD_CONSTRAINT=
 unexport PYTHONDONTWRITEBYTECODE
 
 RUN_VENV := .venv
+# Its name has the choice of the build, so that another choice installs again.  Without a choice, any build will do.
+RUN_INSTALLED := $(if $(MINIREDIS_COMPILE),$(RUN_VENV)/installed-$(MINIREDIS_COMPILE),$(firstword $(wildcard $(RUN_VENV)/installed*) $(RUN_VENV)/installed))
 TEST_VENV := build/venv
 PY := $(TEST_VENV)/bin/python
 SYSTEM_PY := build/system-venv/bin/python
@@ -47,22 +51,26 @@ MAKEFLAGS += --no-print-directory
 pip = $(1) -m pip --disable-pip-version-check $(2) >> build/pip.log 2>&1 \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 # $(call install,PYTHON,WORDS): uv takes a sixth of pip's time.  Where it is missing or fails, pip does the work.
-install = $(TEST_VENV)/bin/uv pip install --python $(1) -c $(PIP_CONSTRAINT) $(2) >> build/pip.log 2>&1 \
+install = $(TEST_VENV)/bin/uv pip install --python $(1) -c tests/constraints.txt $(2) >> build/pip.log 2>&1 \
 	|| { $(1) -m ensurepip >> build/pip.log 2>&1; $(call pip,$(1),install --no-compile --progress-bar off $(2)); }
+
+# $(call if-broken,FOLDER): a prerequisite that is never up to date, if that environment was moved or has lost its Python.
+if-broken = $(shell cd $(1) 2>/dev/null && { test -x bin/python && { test ! -f place || test "$$(cat place)" = "$$(pwd -P)"; } || echo broken; })
 
 # Without this, each call of make tries its built-in rules on every source file.
 .SUFFIXES:
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets counts
-.PHONY: marks clients serial waiting sanitizing computing nightly
+.PHONY: broken marks clients serial waiting sanitizing computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs pages dist news newest lowest latest-python pins clean
 .PHONY: latest-compiled arm64 image mutants plants on-disk simulate help help-all format-c
 .PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
-run: $(RUN_VENV)/installed
+run: $(RUN_INSTALLED)
 	@exec $(RUN_VENV)/bin/miniredis-server --bind $(BIND) --port $(PORT)
 
-$(RUN_VENV)/installed: $(SOURCES) tests/constraints.txt
+$(RUN_INSTALLED): $(SOURCES) tests/constraints.txt $(call if-broken,$(RUN_VENV))
+	@rm -f $(RUN_VENV)/installed*
 	@$(NOT_ISOLATED) $(PYTHON) tools/install.py $(RUN_VENV)
 	@touch $@
 
@@ -114,12 +122,12 @@ windows: $(CLIENT_METHODS)
 ### quick: the tests that take little time and need no other program, interpreted
 quick: $(CLIENT_METHODS)
 	@mkdir -p build/coverage && rm -f build/coverage/quick*
-	@MAKEFLAGS= PYTHONPATH=. COVERAGE_FILE=$(CURDIR)/build/coverage/quick $(call tier,quick $(PARALLEL) $(TRACED))
+	@MAKEFLAGS= PYTHONPATH=. COVERAGE_FILE="$$PWD"/build/coverage/quick $(call tier,quick $(PARALLEL) $(TRACED))
 
 ### extended: the slow tests and those that need a C compiler or real servers, interpreted
 extended: $(CLIENT_METHODS) $(TEST_VENV)/complete
 	@mkdir -p build/coverage && rm -f build/coverage/extended*
-	@MAKEFLAGS= PYTHONPATH=. COVERAGE_FILE=$(CURDIR)/build/coverage/extended $(call tier,extended $(PARALLEL) $(TRACED))
+	@MAKEFLAGS= PYTHONPATH=. COVERAGE_FILE="$$PWD"/build/coverage/extended $(call tier,extended $(PARALLEL) $(TRACED))
 
 ### coverage: the gates, on what quick and extended have recorded with COVERAGE=1
 coverage: $(TEST_VENV)/installed
@@ -154,8 +162,8 @@ build/compiled/installed: build/dist/installed
 	@touch $@
 
 # uv does not read the settings of pip, so it is left out if they name another index.
-$(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py
-	@test -x $(PY) || { echo "making the virtual environment $(TEST_VENV)"; $(PYTHON) -m venv --without-pip $(TEST_VENV); }
+$(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py $(call if-broken,$(TEST_VENV))
+	@$(PYTHON) tools/environment.py $(TEST_VENV) test
 	@echo "installing what the quick tests need"
 	@$(PY) tests/requirements.py quick > build/requirements.txt
 	@$(PY) -m compileall -q miniredis & \
@@ -227,7 +235,7 @@ nightly-simulations: nightly-tools
 
 ## simulate: the whole server under load, operations and faults that each of SEEDS chooses; ARGS=--help
 simulate: $(CLIENT_METHODS) $(if $(COMPILED),build/compiled/installed)
-	@PYTHONHASHSEED=0 PYTHONPATH=$(CURDIR)/$(if $(COMPILED),build/compiled):$(CURDIR)/tests \
+	@PYTHONHASHSEED=0 PYTHONPATH="$$PWD"/$(if $(COMPILED),build/compiled):"$$PWD"/tests \
 	$(PY) -P -m simulation $(SEEDS) --profile $(PROFILE) --workers $(WORKERS) $(ARGS)
 
 # These only compute.  With a lower priority than that of `computing`, they would be left over at the end, on one core.
@@ -269,7 +277,7 @@ profile: build/compiled/installed
 
 ### crash: many rounds of kill -9, torn logs and flipped bits; prints what was acknowledged and survived
 crash: build/dist/installed
-	@MINIREDIS_SERVER=$(abspath build/system-venv/bin/miniredis-server) \
+	@MINIREDIS_SERVER="$$PWD"/build/system-venv/bin/miniredis-server \
 	MINIREDIS_CRASH_ROUNDS=$(ROUNDS) MINIREDIS_TORN_STARTS=300 MINIREDIS_FLIPS=3000 PYTHONPATH=. \
 	$(PY) -m pytest --no-skips -q --timeout=3600 $(NIGHTLY_TOO) tests/persistence/test_crash.py tests/persistence/test_crash_steps.py \
 	tests/persistence/test_damage.py tests/persistence/test_faults.py $(ARGS)
@@ -316,7 +324,7 @@ bench: build/compiled/installed $(TEST_VENV)/complete
 	@PYTHONPATH=. $(PY) bench/full_cache.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/full_queue.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/sweep.py --server '$(BENCHED)' --write docs $(ARGS)
-	@PYTHONPATH=$(CURDIR)/build/compiled $(PY) bench/call_costs.py --server '$(BENCHED)' --write docs $(ARGS)
+	@PYTHONPATH="$$PWD"/build/compiled $(PY) bench/call_costs.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/paired.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/survey.py --server '$(BENCHED)' --python build/system-venv/bin/python --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/persistence.py --server '$(BENCHED)' --write docs $(ARGS)
@@ -373,8 +381,8 @@ newest:
 	@build/newest/bin/python $(TRIED) $(ARGS)
 
 ### lowest: the same tests with the lowest versions that setup.cfg allows the server
-lowest: export PIP_CONSTRAINT := $(CURDIR)/build/lowest/constraints.txt
-lowest: export PIP_BUILD_CONSTRAINT := $(CURDIR)/tests/constraints.txt
+lowest: export PIP_CONSTRAINT := $(HERE_URL)/build/lowest/constraints.txt
+lowest: export PIP_BUILD_CONSTRAINT := $(HERE_URL)/tests/constraints.txt
 lowest:
 	@rm -rf build/lowest build/lib* build/temp* && $(PYTHON) -m venv build/lowest
 	@build/lowest/bin/python tests/requirements.py --loose > build/lowest/constraints.txt
@@ -386,7 +394,7 @@ lowest:
 latest-python:
 	@rm -rf build/latest-python build/lib* build/temp* && $(PYTHON) tests/latest_python.py build/latest-python
 	@CC=false $(call pip,build/latest-python/bin/python,install .)
-	@build/latest-python/bin/python tests/smoke.py $(abspath build/latest-python/bin/miniredis-server)
+	@build/latest-python/bin/python tests/smoke.py "$$PWD"/build/latest-python/bin/miniredis-server
 	@build/latest-python/bin/python tests/requirements.py quick > build/latest-python/wanted.txt
 	@$(call pip,build/latest-python/bin/python,install -r build/latest-python/wanted.txt)
 	@build/latest-python/bin/python $(TRIED) $(ARGS)

@@ -6,11 +6,15 @@ build need not install them again.
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 import time
-import venv
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+
+from tools.environment import demand_python, make_environment
 
 ROOT = Path(__file__).resolve().parent.parent
 LOG = ROOT / "build" / "install.log"
@@ -53,12 +57,15 @@ def pip_install(python: Path, *words: str) -> None:
 
 
 def main(folder: Path) -> None:
-    if sys.version_info < (3, 11):  # noqa: UP036
-        sys.exit(f"miniredis needs Python 3.11 or newer, not {sys.version.split()[0]}: make run PYTHON=python3.13")
-    python = folder.resolve() / "bin" / "python"
-    if not (python.parent / "pip").exists():
-        say(f"making the virtual environment {folder}")
-        venv.create(folder, with_pip=True, symlinks=True)
+    demand_python("run")
+    if os.environ.get("MINIREDIS_COMPILE") == "0":
+        say("installing plain Python, which takes under a minute")
+    else:
+        say("the first build takes about six minutes; `MINIREDIS_COMPILE=0 make run` skips the compiler and takes one")
+    python = make_environment(folder)
+    lacks_pip = subprocess.run([python, "-m", "pip", "--version"], capture_output=True).returncode
+    if lacks_pip and subprocess.run([python, "-m", "ensurepip", "--default-pip"], stdout=subprocess.DEVNULL).returncode:
+        sys.exit("This Python cannot install pip.  On Debian and Ubuntu, install python3-venv, and try again.")
     say("installing the libraries")
     # Most of their modules are never imported, so byte code is written only for those that are, below.
     pip_install(python, "--no-compile", *requirements())
