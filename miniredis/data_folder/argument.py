@@ -1,38 +1,178 @@
-"""Tells the address of a server from the name of a folder, for programs that take a database as an argument."""
+"""Says what the argument of a program is: a server, a folder of ours, another server's folder, or nothing yet.
+
+Every program that takes a database asks `argument_of`, which changes nothing and connects to nothing.
+"""
 
 from __future__ import annotations
 
 import os
 import re
+from contextlib import suppress
+from dataclasses import dataclass
+from enum import Enum, auto
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
+
+from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder.found_data import DataFiles
+from miniredis.data_folder.settings import DamagedSettings, read_settings
+from miniredis.operating_system.other_processes import listener_in
 
 #: A host, with or without a login, a port and a database.  Without a port it must be one that is no folder's name.
 _SERVER: Final = re.compile(
     r"([^/\\]*@)?(([\w.-]+|\[[\da-f:.]+\]):\d+|localhost|\d+(\.\d+){3}|\[[\da-f:.]+\])(/\d*)?", re.IGNORECASE
 )
 _HOST_NAME: Final = re.compile(r"([a-z\d-]+\.)+(com|net|org|io|cloud|internal|local|lan|svc)", re.IGNORECASE)
+#: A number such as `2026`, unless it is near the default port of a server or a sentinel.
+_NUMBER_OF_FOLDER: Final = re.compile(r"(?!2?63[78]\d\b)[\d/]+")
+_SERVER_PROGRAMS: Final = re.compile(r"(mini)?redis-server|valkey-server|miniredis")
 
 
-def server_url(database: str) -> str | None:
-    """None if `database` may name a folder."""
-    if "://" in database:
-        return database
-    if os.path.isdir(database):
-        return None
-    if Path(database).is_socket():
-        return f"unix://{os.path.abspath(database)}"
-    address = re.sub(r"\A:?(?=\d+(/\d+)?\Z)", "127.0.0.1:", database)
-    return f"redis://{address}" if _SERVER.fullmatch(address) else None
+class ArgumentError(ValueError):
+    """The argument does not suit the work.  The message names one that would."""
 
 
-def may_be_host(database: str) -> bool:
-    """Whether a word such as `cache.internal` can mean a server as well as a new folder."""
-    return _HOST_NAME.fullmatch(database) is not None and not os.path.exists(database)
+class Kind(Enum):
+    SERVER = auto()
+    #: A folder of `miniredis.open` whose server runs.
+    LIVE = auto()
+    #: A folder of `miniredis.open` that nobody uses.
+    CLOSED = auto()
+    #: The `dir` of miniredis-server, Redis or Valkey, running or not; also a backup that was never opened.
+    FOREIGN = auto()
+    #: A missing folder, or one without data.
+    NOTHING = auto()
 
 
-def is_surely_address(database: str) -> bool:
-    """For a program that takes only folders, which may have names such as `2026` and `notes.local`."""
-    if re.fullmatch(r"(?!2?63[78]\d\b)[\d/]+", database):
-        return False
-    return server_url(database) is not None or (may_be_host(database) and database.count(".") > 1)
+@dataclass(frozen=True)
+class Argument:
+    kind: Kind
+    #: As it was typed, but without a password.
+    name: str
+    url: str = ""
+    #: The absolute path of a folder.
+    path: str = ""
+    #: For a server that is a bare number, and for a missing folder that has the name of a host.
+    is_ambiguous: bool = False
+    #: The server that is known to run in a FOREIGN folder, and where it listens.
+    user: str = ""
+    address: str = "HOST:PORT"
+
+    def as_folder(self) -> Argument:
+        """For a number on which no server listens: release 0.8 made a folder of it."""
+        return Argument(Kind.NOTHING, self.name, self.url, os.path.realpath(self.name))
+
+    def demand_folder(self, advice: str) -> None:
+        """Raises `ArgumentError` for a server, with this advice, and where there is no database."""
+        if self.kind is Kind.SERVER:
+            raise ArgumentError(f"{self.name} is an address, not a folder; {advice}")
+        if self.kind is Kind.NOTHING:
+            raise ArgumentError(self.absence())
+
+    def absence(self) -> str:
+        """Why there is no database, and what the user may have meant."""
+        if self.is_ambiguous:
+            return f"write {self.name}:6379 for a server, or ./{self.name} for a new folder"
+        if self.url:
+            return f"no server listens on port {self.name}, and there is no folder of that name"
+        if os.path.isfile(self.path):
+            return f"{self.name} is a file; name the folder that has it"
+        if not os.path.isdir(self.path):
+            return f"there is no folder {self.name}; write HOST:PORT for a server"
+        with suppress(OSError):
+            for inner in sorted(os.listdir(self.path)):
+                if Folder(os.path.join(self.path, inner)).was_opened():
+                    return f"there is no database in {self.name}, but there is one in {os.path.join(self.name, inner)}"
+        return f"there is no database in {self.name}"
+
+    def demand_unused(self) -> None:
+        """Raises `ArgumentError` if a write must go to the folder's server instead."""
+        if self.user:
+            raise ArgumentError(f"{self.name} is in use by {self.user}. Stop it first, or name it: {self.address}")
+
+    def news_of_write(self, directives: Directives | None = None) -> str:
+        """What to tell the user once a write has opened the folder; empty if it was ours before."""
+        if self.kind not in (Kind.FOREIGN, Kind.NOTHING):
+            return ""
+        if self.files(directives).would_load():
+            return f"Adopted {self.path}: it is a database of miniredis.open from now on"
+        return f"Created the database {self.path}"
+
+    def files(self, directives: Directives | None = None) -> DataFiles:
+        return _data_files(self.path, directives or {})
+
+    def for_reading(self, directives: Directives, may_be_old: bool = False) -> dict[str, Any]:
+        """The directives with which a copy of the folder has all its present data.  Raises `ArgumentError`, `OSError`.
+
+        `may_be_old` accepts the last snapshot of a server that has later writes only in its memory.
+        """
+        files = self.files(directives)
+        if self.user and not may_be_old and not files.is_log_on():
+            raise ArgumentError(
+                f"{self.name} is in use by {self.user}, whose latest writes may be in no file. "
+                f"Name that server instead: {self.address}"
+            )
+        if other := files.newer_names(chosen=directives):
+            options = " ".join(f"--with {directive} {name}" for directive, name in other.items())
+            raise ArgumentError(f"{self.name} has its newest data under other names. Give shell or backup {options}")
+        return {"appendonly": [["no"]], **directives} if files.is_log_outdated() else directives
+
+    def manifest(self) -> str:
+        """That of a data folder, or of the folder of a log; empty if there is none.  Raises `ArgumentError`."""
+        files = self.files()
+        if os.path.isfile(files.manifest) and not files.newer_names(chosen={"dbfilename": []}):
+            return files.manifest
+        found = files.manifests(is_log_folder=True) or files.manifests()
+        if len(found) > 1:
+            raise ArgumentError(f"there are several append-only files. Name one of: {', '.join(found)}")
+        return found[0] if found else ""
+
+
+def argument_of(given: str, directives: Directives | None = None) -> Argument:
+    """A folder that exists is always meant.  `directives` may name its files.  Raises `ArgumentError`, `OSError`."""
+    if not given:
+        raise ArgumentError("the name of the database is empty")
+    if url := _url_of(given):
+        name = given.partition("?")[0].rpartition("@")[2]
+        return Argument(Kind.SERVER, name, url, is_ambiguous=_NUMBER_OF_FOLDER.fullmatch(given) is not None)
+    path = os.path.realpath(given if os.path.isdir(given) else os.path.expanduser(given))
+    if not os.path.isdir(path):
+        is_host = _HOST_NAME.fullmatch(given) is not None and not os.path.exists(path)
+        return Argument(Kind.NOTHING, given, path=path, is_ambiguous=is_host)
+    folder, files = Folder(path), _data_files(path, directives or {})
+    if folder.is_served():
+        return Argument(Kind.LIVE, given, path=path)
+    server = listener_in(path, _SERVER_PROGRAMS)
+    # A server of `miniredis.open` may start or end meanwhile, so each sign of use counts only if it lasts.
+    for _ in range(2):
+        is_used = folder.is_locked() or files.is_log_on()
+        if folder.is_served():
+            return Argument(Kind.LIVE, given, path=path)
+    # A miniredis-server without a lock stores nothing, so it is no user of a database of ours.
+    if server and (is_used or not (folder.was_opened() and "miniredis" in server.program)):
+        user = f"{server.program} (PID {server.pid})"
+        return Argument(Kind.FOREIGN, given, path=path, user=user, address=server.address)
+    if is_used:
+        return Argument(Kind.FOREIGN, given, path=path, user="another server")
+    if folder.was_opened():
+        return Argument(Kind.CLOSED, given, path=path)
+    return Argument(Kind.FOREIGN if files.exist() else Kind.NOTHING, given, path=path)
+
+
+def _url_of(given: str) -> str:
+    if os.path.isdir(given):
+        return ""
+    if "://" in given:
+        return given
+    with suppress(OSError):
+        if Path(given).is_socket():
+            return f"unix://{os.path.abspath(given)}"
+    address = re.sub(r"\A:?(?=\d+(/\d+)?\Z)", "127.0.0.1:", given)
+    return f"redis://{address}" if _SERVER.fullmatch(address) else ""
+
+
+def _data_files(path: str, directives: Directives) -> DataFiles:
+    remembered: Directives = {}
+    with suppress(DamagedSettings, OSError):  # whoever opens the folder reports that
+        remembered = read_settings(Folder(path))
+    return DataFiles(path, remembered | directives)

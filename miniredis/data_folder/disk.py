@@ -14,6 +14,7 @@ from typing import Final
 from miniredis import operating_system
 from miniredis.data_folder import names
 from miniredis.data_folder.file_claim import FileClaim
+from miniredis.operating_system.other_processes import mark_own_writer
 
 #: Runs a function in a thread, then calls back in the server's thread with the OSError that it raised, or None.
 InThread = Callable[[Callable[[], None], Callable[[OSError | None], None]], None]
@@ -29,7 +30,9 @@ class Disk:
 
     def open_append(self, path: str) -> int:
         """Open a file for appending and return its descriptor; create the file if needed."""
-        return operating_system.open_file(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+        descriptor = operating_system.open_file(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+        mark_own_writer(descriptor)
+        return descriptor
 
     def open_new(self, path: str) -> int:
         """Open an empty file for writing and return its descriptor."""

@@ -23,6 +23,7 @@ from __future__ import annotations
 import errno
 import json
 import os
+import re
 from contextlib import suppress
 from enum import Enum
 from io import FileIO, TextIOWrapper
@@ -36,6 +37,7 @@ from miniredis.data_folder.format_record import (
 )
 from miniredis.data_folder.names import FILE_NAMES
 from miniredis.operating_system import LockMode, sharing
+from miniredis.operating_system.other_processes import listener_in
 
 PRIVATE_FOLDER: Final = ".miniredis"
 LOG_FILE: Final = "miniredis.log"
@@ -71,6 +73,7 @@ class Folder:
             sharing.make_private_folder(self.path, trusts_mount=True)
         elif not os.path.isdir(self.private):
             self._refuse_data_of_others()
+            self._refuse_running_redis()
         sharing.make_private_folder(self.private, trusts_mount=True)
         read_record(self.read(FORMAT_FILE))
         if not os.path.exists(self.file("server.lock")):  # else an earlier release may have left it
@@ -112,9 +115,18 @@ class Folder:
     def _refuse_data_of_others(self) -> None:
         """The owner of a restored folder could not read the files that the server would put in place of theirs."""
         owner = sharing.foreign_owner(self.path)
-        if owner is not None and any(os.path.exists(os.path.join(self.path, name)) for name in FILE_NAMES.values()):
+        if owner is not None and self._has_data():
             advice = "open it as that user, or read-only"
             raise PermissionError(errno.EACCES, f"The folder belongs to another user (ID {owner}); {advice}")
+
+    def _refuse_running_redis(self) -> None:
+        """It would replace our snapshot with its own, and we its.  A miniredis-server holds `lock_data` instead."""
+        if self._has_data() and (server := listener_in(self.path, re.compile("(redis|valkey)-server"))):
+            advice = f"Stop it first, or connect to {server.address}"
+            raise OSError(errno.EBUSY, f"It is in use by {server.program} (PID {server.pid}). {advice}")
+
+    def _has_data(self) -> bool:
+        return any(os.path.exists(os.path.join(self.path, name)) for name in FILE_NAMES.values())
 
     def file(self, name: str) -> str:
         return os.path.join(self.private, name)
@@ -135,6 +147,23 @@ class Folder:
 
     def has_server(self) -> bool:
         return not _was_free(self.lock_server(LockMode.SHARED))
+
+    def was_opened(self) -> bool:
+        """Whether `miniredis.open` has made or adopted the folder.  Does not raise."""
+        return os.path.exists(self.file("users.lock"))
+
+    def is_served(self) -> bool:
+        """As `has_server`, for a folder that may be another's: this creates no file.  Does not raise."""
+        with suppress(OSError):
+            return os.path.exists(self.file("server.lock")) and self.has_server()
+        return self.may_be_served()  # the folder is read-only
+
+    def is_locked(self) -> bool:
+        """Whether a miniredis server of any kind keeps its data here.  This creates no file.  Does not raise."""
+        with suppress(OSError):
+            if operating_system.has(operating_system.Feature.UNIX_SOCKETS) or os.path.exists(self.file("folder.lock")):
+                return not _was_free(self.lock_data(LockMode.EXCLUSIVE))
+        return False
 
     def has_users(self) -> bool:
         """Whether a process has the database open.  An exclusive lock is that of a server that stops."""

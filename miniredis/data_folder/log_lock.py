@@ -15,6 +15,7 @@ from weakref import WeakSet
 
 from miniredis import operating_system
 from miniredis.data_folder import names
+from miniredis.operating_system.other_processes import has_foreign_writer
 
 MAX_HOLDER_BYTES: Final = 200
 
@@ -81,6 +82,17 @@ def is_locked(path: str) -> bool:
             operating_system.close_locked(descriptor)
     except OSError:
         return False
+
+
+def foreign_written(prefix: str, single_file: str) -> str:
+    """The file of a log that another program is known to be writing; else empty.  `prefix` includes the folder."""
+    folder, start = os.path.split(prefix)
+    paths = [single_file]
+    with suppress(OSError):
+        own = [name for name in os.listdir(folder or ".") if name.startswith(f"{start}.")]
+        paths += [os.path.join(folder, name) for name in own if name.endswith(names.INCREMENT)]
+    # Servers of earlier releases do not mark their descriptors, but hold the lock.
+    return next((path for path in paths if has_foreign_writer(path) and not is_locked(prefix + names.LOCK)), "")
 
 
 def _open(path: str) -> int:

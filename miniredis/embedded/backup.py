@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import shutil
 import time
 from collections.abc import Iterator
@@ -15,15 +16,15 @@ from typing import Any, Final
 
 import redis
 
-from miniredis import operating_system
-from miniredis.data_folder import names
 from miniredis.data_folder.copying import pass_on_settings
+from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import LOG_FILE, Folder
-from miniredis.data_folder.names import INDEX_SUFFIXES, SNAPSHOT
+from miniredis.data_folder.names import SNAPSHOT
 from miniredis.data_folder.settings import DamagedSettings, read_settings
 from miniredis.embedded.control import ask_for_backup
 from miniredis.operating_system import sharing
 
+UNFINISHED: Final = ".unfinished"
 PAUSE_S: Final = 0.01
 #: The beginnings of the error replies of BGSAVE that mean: try again later.
 BUSY: Final = ("Background save already in progress", "Another child process is active")
@@ -36,34 +37,54 @@ def back_up(client: Any, folder: Folder, target: str) -> None:
     """
     client.ping()  # waits for a server that restarts
     try:
-        with new_backup(target):
-            if not ask_for_backup(folder, target):
-                _copy_own_snapshot(client, folder, target)
+        with new_backup(target) as unfinished:
+            if not ask_for_backup(folder, unfinished):
+                _copy_own_snapshot(client, folder, unfinished)
     except ConnectionError as problem:
         raise redis.ConnectionError("the server ended during the backup") from problem
 
 
 @contextmanager
-def new_backup(target: str) -> Iterator[None]:
-    """Make the folder of a backup, or check that it is empty.  Raises `OSError`.
+def new_backup(target: str) -> Iterator[str]:
+    """Make the folder of a backup, or check that it is empty; yield the subfolder to write to.  Raises `OSError`.
 
-    After a failure, the folder is left as it was before.
+    Its files move up when the block ends, the snapshot last.  After a failure, all is as it was before.
     """
-    is_new = _demand_unused(target)
-    if is_new:
-        os.makedirs(os.path.dirname(target), exist_ok=True)
-        sharing.make_private_folder(target, trusts_mount=True)
+    _demand_unused(target)
+    made, disk = Folder(target).missing_folders()[1:], Disk()
+    unfinished, moved = os.path.join(target, os.urandom(8).hex() + UNFINISHED), []
     try:
-        yield
+        if made:
+            os.makedirs(os.path.dirname(target), exist_ok=True)
+            sharing.make_private_folder(target, trusts_mount=True)
+        sharing.make_private_folder(unfinished, trusts_mount=True)
+        yield unfinished
+        _demand_unused(target)  # another backup may have been quicker
+        for name in sorted(os.listdir(unfinished), key=lambda name: name == SNAPSHOT):
+            moved.append(name)
+            disk.rename(os.path.join(unfinished, name), os.path.join(target, name))
+        os.rmdir(unfinished)
+        disk.sync_folder(target)
+        with suppress(PermissionError):
+            disk.sync_folder(os.path.dirname(target))
     except BaseException:
-        shutil.rmtree(Folder(target).private, ignore_errors=True)
-        for suffix in (".partial", names.TEMPORARY, *INDEX_SUFFIXES):
+        for name in reversed(moved):
             with suppress(OSError):
-                operating_system.remove_file(os.path.join(target, SNAPSHOT + suffix))
-        if is_new:
+                os.makedirs(unfinished, 0o700, exist_ok=True)
+                disk.rename(os.path.join(target, name), os.path.join(unfinished, name))
+        _remove(unfinished)
+        for path in made:
             with suppress(OSError):
-                os.rmdir(target)
+                os.rmdir(path)
         raise
+
+
+def _remove(unfinished: str) -> None:
+    """The server may still be adding files, so the folder first loses the name that the server knows."""
+    with suppress(OSError):
+        Disk().rename(unfinished, other := unfinished + UNFINISHED)
+        unfinished = other
+    shutil.rmtree(unfinished, ignore_errors=True)
 
 
 def _copy_own_snapshot(client: Any, folder: Folder, target: str) -> None:
@@ -73,19 +94,13 @@ def _copy_own_snapshot(client: Any, folder: Folder, target: str) -> None:
     place = client.config_get("dir", "dbfilename")
     snapshot = folder.disk.parts_of(os.path.join(place["dir"], place["dbfilename"]))
     folder.disk.replace(os.path.join(target, SNAPSHOT), snapshot, is_private=True)
-    with suppress(PermissionError):
-        folder.disk.sync_folder(os.path.dirname(target))
 
 
-def _demand_unused(target: str) -> bool:
-    """Raise `FileExistsError` if the folder is not empty.  Returns whether the folder is missing."""
-    try:
-        names = os.listdir(target)
-    except FileNotFoundError:
-        return True
-    if names:
-        raise FileExistsError(errno.EEXIST, "A backup needs a new or empty folder", target)
-    return False
+def _demand_unused(target: str) -> None:
+    """Raise `FileExistsError` if the folder has more than what a killed backup has left."""
+    with suppress(FileNotFoundError):
+        if not all(re.fullmatch(rf"[0-9a-f]{{16}}({UNFINISHED})+", name) for name in os.listdir(target)):
+            raise FileExistsError(errno.EEXIST, "A backup needs a new or empty folder", target)
 
 
 def _save(client: Any) -> None:

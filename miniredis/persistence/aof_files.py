@@ -10,7 +10,7 @@ from typing import Final
 from miniredis.config.config import Config
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
-from miniredis.data_folder.log_lock import LogInUse, LogLock, is_locked
+from miniredis.data_folder.log_lock import LogInUse, LogLock, foreign_written, is_locked
 from miniredis.formats.aof import AFTER_LINE, MAX_ANNOTATION
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import (
@@ -68,6 +68,7 @@ class AofFiles:
         """
         if self.lock is None:
             return ""
+        self._refuse_foreign_writer()
         self.disk.make_folder(self.folder())
         try:
             self.lock.acquire(self.lock_path())
@@ -77,13 +78,24 @@ class AofFiles:
             return problem.strerror or str(problem)
         return ""
 
+    def _refuse_foreign_writer(self) -> None:
+        """Redis and Valkey take no lock."""
+        if self.lock is not None and (path := foreign_written(self.path(self.prefix()), self._single_file())):
+            raise FilesInUse(f"Another program is writing {path}. Stop it first, or use another dir")
+
     def release(self) -> None:
         if self.lock is not None:
             self.lock.release()
 
     def is_used_by_another(self) -> bool:
         """Whether another server is writing these files."""
-        return self.lock is not None and self.lock.path != self.lock_path() and is_locked(self.lock_path())
+        if self.lock is None or self.lock.path == self.lock_path():
+            return False
+        return is_locked(self.lock_path()) or bool(foreign_written(self.path(self.prefix()), self._single_file()))
+
+    def _single_file(self) -> str:
+        """Where Redis before version 7 has its log."""
+        return os.path.join(self.config.string("dir"), self.config.string("appendfilename"))
 
     def _of_other_logs(self, suffix: str) -> list[str]:
         """Paths of the manifests or locks of logs with other names in the same directory."""
@@ -360,11 +372,11 @@ class AofFiles:
 
     def _take_over_old_file(self) -> None:
         """Import a single append-only file from `dir` as the base."""
-        old = os.path.join(self.config.string("dir"), self.config.string("appendfilename"))
-        name = self.prefix()
+        old, name = self._single_file(), self.prefix()
         there = self.disk.exists(self.path(name))
         if not self.disk.exists(old) and not there:
             return
+        self._refuse_foreign_writer()
         manifest = Manifest()
         manifest.base = ManifestEntry(name, 1, BASE)
         self.disk.make_folder(self.folder())

@@ -19,10 +19,9 @@ from typing import Any, Final
 import redis
 from redis.crc import key_slot
 
-from miniredis.data_folder.folder import Folder
+from miniredis.data_folder.argument import Kind, argument_of
 from miniredis.embedded.database import open as open_database
 from miniredis.private_names import socket_of
-from miniredis.remote.addresses import may_be_host, server_url
 from miniredis.remote.blocking import BlockingClient, ServerClosed
 from miniredis.remote.redirections import Route, SlotMap, slot_map
 from miniredis.resp.errors import ProtocolError
@@ -53,13 +52,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--prefix", help="the beginning of the keys (default: the name of the file and a colon)")
     parser.add_argument("--like", choices=RELEASES, help="give the result of that release, where later ones differ")
-
-
-def url_of(database: str) -> str | None:
-    """None if `database` names a folder."""
-    if may_be_host(database):
-        raise TransferError(f"write {database}:6379 for a server, or ./{database} for a new folder")
-    return server_url(database)
 
 
 class ErrorReply(str):
@@ -218,24 +210,21 @@ class Database:
                 yield from keys
 
 
-def _needs_no_copy(path: str) -> bool:
-    """Whether a reader may open a folder as usual.  A new server would rewrite its files, and end its history."""
-    try:
-        return not os.listdir(path) or Folder(os.path.abspath(path)).has_server()
-    except OSError:
-        return False
-
-
 @contextmanager
 def connect(database: str, only_reads: bool = False) -> Iterator[Database]:
-    """A folder is made if it is missing."""
+    """A folder is made or adopted, unless `only_reads`."""
+    argument = argument_of(database)
     with ExitStack() as stack:
-        settings = dict(SETTINGS)
-        url = url_of(database)
-        if url is None:
-            url = stack.enter_context(open_database(database, readonly=only_reads and not _needs_no_copy(database))).url
-        else:
+        settings, url = dict(SETTINGS), argument.url
+        if url:
             settings["password"] = os.environ.get("REDISCLI_AUTH")
+        elif only_reads and argument.kind is not Kind.LIVE:
+            # A new server would rewrite the folder's files, and end its history.
+            argument.demand_folder("")
+            url = stack.enter_context(open_database(database, readonly=True, **argument.for_reading({}))).url
+        else:
+            argument.demand_unused()
+            url = stack.enter_context(open_database(database)).url
         try:
             pool = redis.ConnectionPool.from_url(url, **settings)
             pool.connection_kwargs.update({"protocol": 2} if "protocol" in settings else {})
@@ -243,7 +232,3 @@ def connect(database: str, only_reads: bool = False) -> Iterator[Database]:
         except (ValueError, TypeError) as problem:
             raise TransferError(f"the URL cannot be used: {problem}") from None
         yield connected
-
-
-def is_missing_folder(database: str) -> bool:
-    return url_of(database) is None and not os.path.isdir(database)

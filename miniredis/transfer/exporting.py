@@ -88,8 +88,6 @@ def _run(options: argparse.Namespace) -> int:
     is_binary = form in ("xlsx", "parquet")
     if is_binary and Path(options.file).suffix.lower() in COMPRESSIONS:
         raise TransferError(f"a file of the format {form} is compressed already")
-    if databases.is_missing_folder(options.database):
-        raise TransferError(f"there is no folder {options.database}")
     with Spool() as spool:
         writer = _writer(form, spool, prefix, options)
         writer.is_plain = options.like == "0.3"

@@ -7,6 +7,7 @@ import codecs
 import json
 import os
 import shlex
+import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, suppress
 from itertools import islice
@@ -14,6 +15,7 @@ from typing import Any, Final
 
 import redis
 
+from miniredis.data_folder.argument import Kind, argument_of
 from miniredis.transfer import database as databases
 from miniredis.transfer.columns import TYPE_NAMES, Type, Wish
 from miniredis.transfer.csv_rows import Quoting
@@ -177,8 +179,16 @@ def _run(options: argparse.Namespace, connect: Connect) -> int:
     given = _given_schema(options)
     with ExitStack() as stack:
         source = open_source(options, notes, stack)
-        database = None
-        if not databases.is_missing_folder(options.database):
+        database, argument, looking = None, argument_of(options.database), stack.enter_context(ExitStack())
+        is_new = argument.kind in (Kind.FOREIGN, Kind.NOTHING)
+        if argument.kind is Kind.NOTHING and argument.is_ambiguous:
+            raise TransferError(argument.absence())
+        if not options.dry_run:
+            argument.demand_unused()
+        if is_new or (argument.kind is Kind.CLOSED and options.dry_run):
+            if not is_new or argument.files().would_load():
+                database = looking.enter_context(databases.connect(options.database, only_reads=True))
+        else:
             try:
                 database = stack.enter_context(connect(options.database))
             except redis.ConnectionError as problem:
@@ -190,11 +200,15 @@ def _run(options: argparse.Namespace, connect: Connect) -> int:
         if given is None:
             work.guesses.write(options.schema)
             say(f"Wrote the guesses to {options.schema}.  Correct them there, and import with the same --schema.")
-        # Only now, so that a file that is refused leaves no folder behind.
-        if databases.is_missing_folder(options.database):
+        # Only now, so that a file that is refused neither makes nor adopts a folder.
+        if is_missing := is_new and not os.path.isdir(argument.path):
             say(f"{'Would create' if options.dry_run else 'Creating'} the folder {options.database}.")
-            if not options.dry_run:
-                database = stack.enter_context(connect(options.database))
+        if is_new and not options.dry_run:
+            looking.close()
+            news = argument.news_of_write()
+            database = stack.enter_context(connect(options.database))
+            if not is_missing:
+                print(news, file=sys.stderr)
         status = work.run(database)
     if options.json:
         print(json.dumps({**work.summary(), "output": output}))

@@ -16,6 +16,7 @@ from typing import Any, Final
 from redis import RedisError
 from tqdm import tqdm
 
+from miniredis.data_folder.argument import ArgumentError
 from miniredis.embedded.errors import OpenError
 
 #: What --like can name.
@@ -126,7 +127,7 @@ def run_program(parser: argparse.ArgumentParser, work: Callable[[], int]) -> int
     try:
         with _rare_collections():
             return work()
-    except (TransferError, OpenError, RedisError) as problem:
+    except (TransferError, ArgumentError, OpenError, RedisError) as problem:
         cause = str(problem)
     except MemoryError:
         cause = "there is not enough memory; a record may be very large, or lack a closing bracket"

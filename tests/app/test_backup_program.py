@@ -8,6 +8,7 @@ import redis
 
 import miniredis
 from miniredis.app.programs import backup
+from miniredis.data_folder.disk import Disk
 from miniredis.testing import MiniRedis
 
 from oracle.servers import redis8_server
@@ -105,3 +106,37 @@ def test_the_folder_of_a_stopped_server_is_not_changed(tmp_path):
 def test_a_bare_port_is_a_server(tmp_path):
     with MiniRedis("thread", dir=str(tmp_path), repl_diskless_sync_delay=0) as server:
         assert backup.main([str(server.port), str(tmp_path / "copy")]) == 0
+
+
+@pytest.mark.slow
+def test_a_user_with_the_rights_of_the_help_gets_a_backup_that_opens(tmp_path):
+    with MiniRedis("thread", dir=str(tmp_path), databases=20, repl_diskless_sync_delay=0) as server:
+        fill(server.client())
+        server.client().execute_command("ACL", "SETUSER", "ann", "on", ">secret", "+replconf", "+sync")
+        assert backup.main([f"ann:secret@127.0.0.1:{server.port}", str(tmp_path / "copy")]) == 0
+    assert_filled(tmp_path / "copy")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("target", ["empty", "new/deeper/copy"])
+def test_ctrl_c_at_each_stage_leaves_nothing(tmp_path, monkeypatch, target):
+    def interrupt_after(owner, name):
+        work = getattr(owner, name)
+
+        def interrupted(*arguments):
+            monkeypatch.undo()
+            work(*arguments)
+            raise KeyboardInterrupt
+
+        monkeypatch.setattr(owner, name, interrupted)
+
+    (tmp_path / "empty").mkdir()
+    with miniredis.open(tmp_path / "data", databases=20) as db:
+        fill(db.client())
+        for stage in ((backup, "ask_for_backup"), (backup, "check_rdb"), (Disk, "rename"), (Disk, "sync_folder")):
+            interrupt_after(*stage)
+            assert backup.main([str(tmp_path / "data"), str(tmp_path / target)]) == 130
+            assert sorted(path.name for path in [*tmp_path.iterdir(), *tmp_path.glob("empty/*")]) == ["data", "empty"]
+        (tmp_path / target / f"{0:016}.unfinished").mkdir(parents=True)  # as after a kill
+        assert backup.main([str(tmp_path / "data"), str(tmp_path / target)]) == 0
+    assert_filled(tmp_path / target)

@@ -41,7 +41,7 @@ def test_check_rdb_describes_a_file_and_finds_damage(server, tmp_path):
     path.write_bytes(path.read_bytes()[:60])
     assert rdb(str(path))[0] == 1
     assert rdb(str(tmp_path / "none"))[0] == 1
-    assert rdb() == (1, "Usage: miniredis-check-rdb <file.rdb>")
+    assert rdb() == (1, "Usage: miniredis-check-rdb <file.rdb | folder>")
     path.write_bytes(b"REDIS0003\xf5\x0c#!lua name=l\xff")
     assert "1 function libraries" in rdb(str(path))[1]
 

@@ -10,9 +10,10 @@ import pytest
 import redis
 
 import miniredis
+from miniredis.data_folder.argument import argument_of
 from miniredis.testing import MiniRedis
 from miniredis.transfer import exporting, sorting
-from miniredis.transfer.database import ErrorReply, Node, url_of
+from miniredis.transfer.database import ErrorReply, Node
 from miniredis.transfer.report import TransferError
 
 from system.nodes import until
@@ -90,12 +91,13 @@ def test_a_dry_run_says_what_the_real_run_does(desk, words):
     ],
 )
 def test_a_server_is_told_from_a_folder(database, url):
-    assert url_of(database) == url
+    assert argument_of(database).url == (url or "")
 
 
-def test_a_host_name_without_a_port_makes_no_folder():
-    with pytest.raises(TransferError, match=r"write cache\.example\.com:6379 for a server"):
-        url_of("cache.example.com")
+def test_a_host_name_without_a_port_makes_no_folder(desk):
+    desk.address = "cache.example.com"
+    assert desk.load("name\nann\n") == 2
+    assert "write cache.example.com:6379 for a server" in desk.output
 
 
 def test_neither_a_dry_run_nor_a_refused_file_makes_a_folder(desk):

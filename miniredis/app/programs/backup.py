@@ -1,16 +1,17 @@
 """`miniredis backup SOURCE TARGET`: a checked snapshot of a folder or a server, in a folder that can be opened.
 
-A folder's server writes the snapshot itself, as for `Database.backup`.  Any other server sends it, as to a replica, so
-it may be Redis or Valkey and on another machine.
+The server of an open folder writes the snapshot itself; for any other folder, the server of a read-only copy does.  A
+server with an address sends it, as to a replica, so it may be Redis or Valkey and on another machine.
 """
 
 from __future__ import annotations
 
 import argparse
 import os
+import signal
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from io import BufferedReader
 from typing import Final
 
@@ -18,19 +19,21 @@ import redis
 
 import miniredis
 from miniredis.app.shell.places import ServerPlace
+from miniredis.data_folder.argument import Argument, Kind, argument_of
 from miniredis.data_folder.copying import pass_on_settings
 from miniredis.data_folder.disk import Disk
-from miniredis.data_folder.folder import Folder
+from miniredis.data_folder.folder import Directives, Folder
 from miniredis.data_folder.names import SNAPSHOT
-from miniredis.data_folder.settings import DamagedSettings, read_settings
+from miniredis.data_folder.settings import DEFAULT_DATABASES, DamagedSettings, read_settings
 from miniredis.embedded import places
 from miniredis.embedded.backup import new_backup
-from miniredis.embedded.copies import has_database
+from miniredis.embedded.control import ask_for_backup
 from miniredis.embedded.errors import OpenError, cause_of
+from miniredis.embedded.keywords import directives_of
 from miniredis.formats.errors import FormatError
-from miniredis.persistence.checks.check_rdb import CHUNK, RdbReport, check_rdb
-from miniredis.remote.addresses import server_url
+from miniredis.persistence.checks.check_rdb import CHUNK, check_rdb
 from miniredis.remote.blocking import BlockingClient
+from miniredis.replication.handshake import FORMAT_VERSION
 from miniredis.resp.errors import ProtocolError, ReplyError
 
 DESCRIPTION: Final = """\
@@ -38,7 +41,6 @@ Writes the data of one moment to a new or empty folder, and checks it.  The sour
 users and no configuration file."""
 #: A server sends a line break each second while it prepares the snapshot.
 SILENCE_S: Final = 120
-DEFAULT_DATABASES: Final = 16
 BROKEN_OFF: Final = "the server broke off the snapshot; its log has the reason"
 INTERRUPTED: Final = 130
 
@@ -46,10 +48,10 @@ INTERRUPTED: Final = 130
 def parse_options(words: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="miniredis backup", description=DESCRIPTION, allow_abbrev=False)
     add = parser.add_argument
-    add("source", metavar="SOURCE", help="the folder of miniredis.open, or a server as URL or HOST:PORT; a password "
+    add("source", metavar="SOURCE", help="a folder, or a server as URL, HOST:PORT or PORT; a password "
         "may be in REDISCLI_AUTH, and the user needs REPLCONF and SYNC")  # fmt: skip
     add("target", metavar="TARGET", help="a new or empty folder")
-    add("--readonly", action="store_true", help="never change the source folder; this loads its data a second time")
+    add("--readonly", action="store_true", help="fail rather than let the folder's server save in it")
     add("--with", dest="keywords", nargs=2, action="append", default=[], metavar=("DIRECTIVE", "VALUE"),
         help="a keyword of miniredis.open that the data needs, such as loadmodule")  # fmt: skip
     return parser.parse_args(words)
@@ -57,16 +59,24 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
 
 def main(words: Sequence[str]) -> int:
     options = parse_options(words)
+    earlier_handler = signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
-        target = places.name_of(options.target)
+        target, directives = places.name_of(options.target), directives_of(dict(options.keywords))
         if target == places.MEMORY:
             raise ValueError("a backup needs a folder")
-        with new_backup(target):
-            if url := server_url(options.source):
-                _back_up_server(url, options, target)
+        source = argument_of(options.source, directives)
+        with new_backup(target) as unfinished:
+            databases = 0
+            if source.kind is not Kind.SERVER:
+                _back_up_folder(source, directives, options.readonly, unfinished)
+            elif options.readonly or directives:
+                raise ValueError("--readonly and --with are for folders")
             else:
-                _back_up_folder(options, target)
-            report = _checked(os.path.join(target, SNAPSHOT))
+                databases = _back_up_server(source.url, unfinished)
+            report = check_rdb(os.path.join(unfinished, SNAPSHOT))
+            settings = read_settings(Folder(unfinished))
+            if (databases := max(databases, report.databases)) > DEFAULT_DATABASES and "databases" not in settings:
+                pass_on_settings(Disk(), settings | {"databases": [[str(databases)]]}, unfinished)
     except FormatError as problem:
         return _fail(f"the snapshot is damaged, and was deleted: {problem}")
     except (DamagedSettings, OpenError, TypeError, ValueError, redis.RedisError) as problem:
@@ -75,17 +85,11 @@ def main(words: Sequence[str]) -> int:
         return _fail(cause_of(problem))
     except KeyboardInterrupt:
         return INTERRUPTED
+    finally:
+        signal.signal(signal.SIGTERM, earlier_handler)
     print(f"{options.target} passed the check.  Keys: {report.keys:,}; bytes: {report.size:,}.")
     print("To use it, give a copy of that folder to miniredis.open, or to a server as its --dir.")
     return 0
-
-
-def _checked(path: str) -> RdbReport:
-    try:
-        return check_rdb(path)
-    except FormatError:
-        os.unlink(path)
-        raise
 
 
 def _fail(text: str) -> int:
@@ -93,20 +97,34 @@ def _fail(text: str) -> int:
     return 1
 
 
-def _back_up_folder(options: argparse.Namespace, target: str) -> None:
-    source = places.name_of(options.source)
-    if source == places.MEMORY or not has_database(source, read_settings(Folder(source))):
-        raise ValueError(f"{options.source} is no folder with a database; write HOST:PORT for a server")
-    # The folder of a server would get a log and the settings of `open`.
-    readonly = options.readonly or not os.path.isdir(Folder(source).private)
-    with miniredis.open(source, readonly=readonly, **dict(options.keywords)) as database:
+def _back_up_folder(source: Argument, directives: Directives, readonly: bool, target: str) -> None:
+    """Starts no server in the source: the application would have to join it, and could not give its keywords."""
+    if source.kind is Kind.NOTHING:
+        raise ValueError(f"{source.name} is no folder with a database: {source.absence()}")
+    if source.name.isdigit() and int(source.name) < 65536 and ServerPlace(f"redis://127.0.0.1:{source.name}").listens():
+        print(f"{source.name} is taken for the folder. Write :{source.name} for that port.", file=sys.stderr)
+    folder, files = Folder(source.path), source.files(directives)
+    if source.kind is Kind.LIVE:
+        with suppress(ConnectionError):  # the server has just stopped, and has saved
+            if ask_for_backup(folder, target):
+                return
+        # A server that is out of reach, as in another container, has data only in memory if it has no log.
+        if folder.is_served() and not files.is_log_on():
+            if readonly:
+                raise ValueError(f"the server of {source.name} must save first, which --readonly forbids")
+            with miniredis.open(source.path) as database:
+                database.backup(target)
+            return
+    elif source.kind is Kind.FOREIGN and not files.has_log() and not os.path.isdir(folder.private) and not source.user:
+        advice = "If its server is running, later writes are missing: name that server instead"
+        print(f"{source.name} has only a snapshot. {advice}.", file=sys.stderr)
+    with miniredis.open(source.path, readonly=True, **source.for_reading(directives)) as database:
         database.backup(target)
 
 
-def _back_up_server(url: str, options: argparse.Namespace, target: str) -> None:
-    if options.readonly or options.keywords:
-        raise ValueError("--readonly and --with are for folders")
-    place, disk = ServerPlace(url), Disk()
+def _back_up_server(url: str, target: str) -> int:
+    """Returns the server's number of databases; 0 if it does not tell."""
+    place = ServerPlace(url)
     with closing(place.connect()) as connected:
         connected.settimeout(SILENCE_S)
         client = BlockingClient(connected)
@@ -114,20 +132,20 @@ def _back_up_server(url: str, options: argparse.Namespace, target: str) -> None:
             databases = _prepare(client, place.login())
         except (ProtocolError, ValueError):
             raise ConnectionError(f"{place.name} does not speak the protocol of Redis") from None
-        if databases > DEFAULT_DATABASES:
-            pass_on_settings(disk, {"databases": [[str(databases)]]}, target)
-        disk.replace(os.path.join(target, SNAPSHOT), _snapshot(client), is_private=True)
+        Disk().replace(os.path.join(target, SNAPSHOT), _snapshot(client), is_private=True)
+    return databases
 
 
 def _prepare(client: BlockingClient, login: list[bytes]) -> int:
-    """Log in, and ask for a snapshot without the writes that follow.  Returns the server's number of databases."""
+    """Log in, and ask for a snapshot without the writes that follow."""
     for words in ([b"AUTH", *login] if login else [], [b"REPLCONF", b"capa", b"eof", b"rdb-only", b"1"]):
         if words and isinstance(reply := client.call(words), ReplyError):
             raise ConnectionRefusedError(f"{words[0].decode()} failed: {reply.message.decode('utf-8', 'replace')}")
+    client.call([b"REPLCONF", b"version", FORMAT_VERSION])  # Valkey needs it for fields that expire; Redis refuses it
     if isinstance(info := client.call([b"INFO", b"cluster"]), bytes) and b"cluster_enabled:1" in info:
         print("This is a node of a cluster, and has only its own shard. Back up each primary.", file=sys.stderr)
     setting = client.call([b"CONFIG", b"GET", b"databases"])
-    return int(setting[1]) if isinstance(setting, list) and setting else DEFAULT_DATABASES
+    return int(setting[1]) if isinstance(setting, list) and setting else 0
 
 
 def _snapshot(client: BlockingClient) -> Iterator[bytes]:

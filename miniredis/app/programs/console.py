@@ -16,21 +16,20 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
+from miniredis.data_folder.argument import ArgumentError, Kind, argument_of
 from miniredis.embedded import channel, places
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
 from miniredis.embedded.control import MAX_CONNECTS, RETRY_S, connect
-from miniredis.embedded.copies import has_database
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.handles import Handle
 from miniredis.embedded.keywords import directives_of
 from miniredis.embedded.membership import OLDER_SERVER, Membership
 from miniredis.embedded.tcp_port import LOOPBACK, SECRET_BYTES
-from miniredis.remote.addresses import is_surely_address
 
 DESCRIPTION: Final = """\
 Serves the admin console for the database of miniredis.open(PATH), whether an application has it open or not, until
 Ctrl-C.  It prints a link with a secret; nobody gets in without that."""
-NO_FOLDER: Final = "it is an address, not a folder; a server has a console if it is started with --web-port"
+NO_FOLDER: Final = "a server has a console if it is started with --web-port"
 #: The wait for the end of the server is interrupted this often, because Ctrl-C does not end it on Windows.
 WAKE_S: Final = 0.5
 
@@ -59,19 +58,25 @@ def main(words: Sequence[str]) -> int:
                 serve(handle.membership, options.port)
             finally:
                 handle.close()
-    except (OpenError, TypeError, OSError) as problem:
+    except (ArgumentError, OpenError, TypeError, OSError) as problem:
         print(f"miniredis console: {cause_of(problem) if isinstance(problem, OSError) else problem}", file=sys.stderr)
         return 1
     return 0
 
 
 def _join(options: argparse.Namespace) -> Handle:
-    if is_surely_address(options.path):
-        raise OpenError(options.path.partition("?")[0].rpartition("@")[2], NO_FOLDER)
-    name, directives = places.name_of(options.path), directives_of(dict(options.keywords))
-    if name != places.MEMORY and not has_database(name, directives):  # a typing error must not make a folder
-        raise OpenError(name, "there is no database in it" if os.path.exists(name) else "it does not exist")
-    places.join(handle := Handle(), name, directives, options.readonly)
+    directives = directives_of(dict(options.keywords))
+    argument, readonly = argument_of(options.path, directives), options.readonly
+    if options.path == places.MEMORY and argument.kind is Kind.NOTHING:
+        name = places.MEMORY
+    else:
+        argument.demand_folder(NO_FOLDER)
+        name = argument.path
+        if readonly or argument.kind is Kind.FOREIGN:
+            directives, readonly = argument.for_reading(directives, may_be_old=readonly), True
+        if argument.kind is Kind.FOREIGN:
+            print(f"{argument.name} is no database of miniredis.open, so this shows a read-only copy.", file=sys.stderr)
+    places.join(handle := Handle(), name, directives, readonly)
     return handle
 
 

@@ -38,16 +38,20 @@ class Connection:
     """Connects when it is needed, and then restores user, protocol and database.  Methods raise `OSError`."""
 
     def __init__(self, place: Place, database: int, protocol: int) -> None:
+        self.place = place
+        self._client: _Client | None = None
+        self.begin_again(database, protocol)
+
+    def begin_again(self, database: int, protocol: int) -> None:
+        """Forget what the commands on a closed connection have chosen."""
         self.database = database
         self.is_in_transaction = False
-        self._place = place
         self._protocol = protocol
         #: The last AUTH that succeeded.
         self._login: list[bytes] = []
         #: The database that a queued SELECT names.
         self._queued_database: int | None = None
         self._is_watching = False
-        self._client: _Client | None = None
 
     def close(self) -> None:
         if self._client is not None:
@@ -55,9 +59,13 @@ class Connection:
         self._client = None
         self.is_in_transaction = self._is_watching = False
 
+    def leave(self) -> None:
+        self.close()
+        self.place.close()
+
     def ask(self, *words: bytes) -> object:
         """The reply to a command that has exactly one."""
-        return list(self.run(list(words)))[-1]
+        return list(Connection.run(self, list(words)))[-1]
 
     def run(self, words: list[bytes]) -> Iterator[object]:
         """Send a command, and yield its replies and the push messages before them."""
@@ -110,8 +118,8 @@ class Connection:
             self.close()
         if self._client is not None:
             return self._client
-        client = self._client = _Client(self._place.connect())
-        login = self._place.login()
+        client = self._client = _Client(self.place.connect())
+        login = self.place.login()
         steps = [self._login or ([b"AUTH", *login] if login else [])]
         steps.append([b"HELLO", b"3"] if self._protocol == 3 else [])
         steps.append([b"SELECT", b"%d" % self.database] if self.database else [])

@@ -11,13 +11,13 @@ from typing import Final
 from miniredis.app.shell.command_help import describe
 from miniredis.app.shell.connection import STREAMING, Connection
 from miniredis.app.shell.editing import Editing
+from miniredis.app.shell.first_write import FirstWriteConnection
 from miniredis.app.shell.output import Style, formatted
-from miniredis.app.shell.places import FolderPlace, Place, ServerPlace
-from miniredis.embedded import places
+from miniredis.app.shell.places import FolderPlace, ServerPlace
+from miniredis.data_folder.argument import ArgumentError, Kind, argument_of
 from miniredis.embedded.errors import OpenError, cause_of
-from miniredis.embedded.handles import Handle
 from miniredis.embedded.keywords import directives_of
-from miniredis.remote.addresses import is_surely_address, server_url
+from miniredis.embedded.places import MEMORY
 from miniredis.resp.errors import ProtocolError, ReplyError
 from miniredis.resp.quoting import split_arguments
 
@@ -46,8 +46,8 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
     add("--readonly", action="store_true", help="read the data of this moment, and never change the folder")
     add("--with", dest="keywords", nargs=2, action="append", default=[], metavar=("DIRECTIVE", "VALUE"),
         help="a keyword of miniredis.open that the data needs, such as databases or loadmodule")  # fmt: skip
-    add("path", metavar="DATABASE", help="a folder, which is made if it is missing, or a server as URL or "
-        "HOST:PORT[/DB]; a password may be in REDISCLI_AUTH")  # fmt: skip
+    add("path", metavar="DATABASE", help="a folder, which the first write makes if it is missing, or a server as URL, "
+        "HOST:PORT[/DB] or PORT; a password may be in REDISCLI_AUTH")  # fmt: skip
     add("command", nargs=argparse.REMAINDER, help="one command with its arguments")
     options = parser.parse_args(words)
     if options.command and options.command[0].startswith("-"):  # options may also follow the path
@@ -68,26 +68,29 @@ def _leading_options(words: list[str]) -> list[str]:
 def main(words: Sequence[str]) -> int:
     options = parse_options(words)
     try:
-        place = _open(options)
-    except (OpenError, TypeError, ValueError) as problem:
-        _complain(f"miniredis shell: {problem}")
+        connection = _connection(options)
+    except (OpenError, TypeError, ValueError, OSError) as problem:
+        _complain(f"miniredis shell: {cause_of(problem) if isinstance(problem, OSError) else problem}")
         return 1
     except KeyboardInterrupt:
         return INTERRUPTED
-    connection = Connection(place, place.database if options.database is None else options.database, options.protocol)
     shell = Shell(connection, options.style or (Style.TYPED if sys.stdout.isatty() else Style.RAW))
     try:
         if options.command:
             last = [sys.stdin.buffer.read()] if options.reads_argument else []
             shell.run([*map(os.fsencode, options.command), *last])
         elif sys.stdin.isatty():
-            shell.converse(place.name, place.history)
+            shell.converse(connection.place.name, connection.place.history)
             return 0
         else:
             shell.run_lines(sys.stdin.buffer)
-        return int(shell.has_failed)
+        is_missing = isinstance(connection, FirstWriteConnection) and connection.has_read_nothing()
+        return int(shell.has_failed or is_missing)
     except KeyboardInterrupt:
         return INTERRUPTED
+    except (ArgumentError, OpenError) as problem:
+        _complain(f"miniredis shell: {problem}")
+        return 1
     except Unread:
         os.close(sys.stdout.fileno())  # Python would try to flush it again at the exit
         sys.stdout = None
@@ -96,29 +99,35 @@ def main(words: Sequence[str]) -> int:
         _complain(f"Error: {cause_of(problem)}")
         return 1
     finally:
-        connection.close()
-        _leave(place)
+        _leave(connection)
 
 
-def _open(options: argparse.Namespace) -> Place:
-    """Raises `OpenError`, TypeError and ValueError."""
-    if is_surely_address(options.path) and not os.path.isdir(options.path):
-        if options.readonly or options.keywords:
-            raise ValueError("--readonly and --with are for folders; a server decides by the user what is allowed")
-        if url := server_url(options.path):
-            return ServerPlace(url)
-        raise ValueError(f"write {options.path}:6379 for a server, or ./{options.path} for a new folder")
-    name = places.name_of(options.path)
-    is_new = name != places.MEMORY and not os.path.exists(name)
-    places.join(handle := Handle(), name, directives_of(dict(options.keywords)), options.readonly)
-    if is_new:
-        _complain(f"Created the database {name}")
-    return FolderPlace(handle, name)
+def _connection(options: argparse.Namespace) -> Connection:
+    """Raises `OpenError`, `OSError`, TypeError and ValueError."""
+    directives = directives_of(dict(options.keywords))
+    argument, database = argument_of(options.path, directives), options.database or 0
+    if argument.kind is Kind.SERVER:
+        place, is_for_folder = ServerPlace(argument.url), options.readonly or bool(directives)
+        if not argument.is_ambiguous or place.listens():
+            if is_for_folder:
+                raise ValueError("--readonly and --with are for folders; a server decides by the user what is allowed")
+            return Connection(place, place.database if options.database is None else database, options.protocol)
+        argument = argument.as_folder()
+    if options.path == MEMORY and argument.kind is Kind.NOTHING:
+        return Connection(FolderPlace(MEMORY, directives, options.readonly), database, options.protocol)
+    if options.readonly:
+        argument.demand_folder("")
+        directives = argument.for_reading(directives, may_be_old=True)
+        if argument.user and not argument.files(directives).is_log_on():
+            _complain(f"This is the last snapshot of {argument.user}. The server itself is {argument.address}")
+    elif argument.kind in (Kind.FOREIGN, Kind.NOTHING):
+        return FirstWriteConnection(argument, directives, database, options.protocol, is_session=not options.command)
+    return Connection(FolderPlace(argument.path, directives, options.readonly), database, options.protocol)
 
 
-def _leave(place: Place) -> None:
+def _leave(connection: Connection) -> None:
     try:
-        place.close()
+        connection.leave()
     except OSError as problem:
         _complain(f"Error: {problem}")
         raise SystemExit(1) from None
@@ -149,6 +158,8 @@ class Shell:
             self.connection.close()
             if words[0].lower() != b"shutdown":  # which has no reply
                 raise
+        except ArgumentError:
+            raise
         except (ProtocolError, ValueError) as problem:
             raise ConnectionError("the server does not speak the protocol of Redis") from problem
 
@@ -197,6 +208,8 @@ class Shell:
             except KeyboardInterrupt:
                 connection.close()  # the reply may still come
                 _print(b"\n")
+            except ArgumentError as problem:
+                _complain(f"Error: {problem}")
             except OSError as problem:
                 connection.close()
                 _complain(f"Error: {cause_of(problem)}")

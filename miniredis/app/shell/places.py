@@ -8,6 +8,8 @@ from abc import ABC, abstractmethod
 from contextlib import suppress
 from typing import Any
 
+from miniredis.data_folder.folder import Directives
+from miniredis.embedded import places
 from miniredis.embedded.handles import Handle
 from miniredis.private_names import new_socket_of
 
@@ -35,10 +37,13 @@ class Place(ABC):
 
 
 class FolderPlace(Place):
-    def __init__(self, handle: Handle, name: str) -> None:
-        self._handle = handle
-        self.name = os.path.basename(name)
-        self.history = handle.membership.folder.file("history")
+    """Raises `OpenError`."""
+
+    def __init__(self, path: str, directives: Directives, readonly: bool) -> None:
+        self._handle = Handle()
+        places.join(self._handle, places.name_of(path), directives, readonly)
+        self.name = os.path.basename(path)
+        self.history = "" if readonly else self._handle.membership.folder.file("history")
 
     def connect(self) -> socket.socket:
         return self._handle.connect_client()
@@ -76,6 +81,12 @@ class ServerPlace(Place):
             raise ConnectionRefusedError(f"cannot connect to {self.name}: {problem.strerror or problem}") from problem
         connected.settimeout(None)
         return connected
+
+    def listens(self) -> bool:
+        with suppress(OSError):
+            self.connect().close()
+            return True
+        return False
 
     def login(self) -> list[bytes]:
         user, password = self._settings.get("username"), self._settings.get("password")

@@ -70,10 +70,11 @@ class FolderBackups:
 
     def _complete(self, temporary: str, own_snapshot: str, settings: Directives) -> None:
         disk, folder = self._persistence.disk, os.path.dirname(temporary)
+        disk.must_be_folder(folder)  # an interrupted caller has removed it, and the settings would make it again
         pass_on_settings(disk, settings, folder)
         for suffix in INDEX_SUFFIXES:
             with suppress(OSError):  # they only save time
                 take_file(disk, own_snapshot + suffix, os.path.join(folder, SNAPSHOT + suffix), links=True)
         disk.put_in_place(temporary, os.path.join(folder, SNAPSHOT))
-        with suppress(PermissionError):
+        with suppress(PermissionError):  # for callers of earlier releases
             disk.sync_folder(os.path.dirname(folder))

@@ -7,16 +7,18 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 from argparse import ArgumentError, ArgumentParser
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
+from typing import NoReturn
 
-from miniredis.data_folder import names
+from miniredis.data_folder import argument, names
 from miniredis.data_folder.disk import Disk
-from miniredis.data_folder.log_lock import LogInUse, LogLock
+from miniredis.data_folder.log_lock import LogInUse, LogLock, foreign_written
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
@@ -32,7 +34,7 @@ from miniredis.formats.manifest import (
 )
 from miniredis.keyspace.segments.key_list import KeyList, segment_size
 from miniredis.keyspace.segments.pages.page_format import NO_DATABASE
-from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, run_program
+from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, folder_of, run_program
 from miniredis.persistence.checks.segment_repair import (
     LOST_ELEMENT,
     SEGMENT_HEAD_BYTES,
@@ -50,7 +52,7 @@ from miniredis.resp.quoting import quote
 
 USAGE = (
     "Usage: miniredis-check-aof [--fix [--force] | --renew-checksums | --truncate-to-timestamp <timestamp>] "
-    "<file.manifest | file.aof>"
+    "<file.manifest | file.aof | folder>"
 )
 HELP = f"""{USAGE}
 
@@ -535,13 +537,17 @@ def run(words: Sequence[str], say: Say) -> int:
         return 1
     lock = LogLock(lambda: f"miniredis-check-aof with PID {os.getpid()}")
     try:
+        path = _log_of(path)
         if options.repairs():
+            prefix = _log_name(os.path.realpath(path))
+            if written := foreign_written(prefix, path):
+                raise LogCheckError(f"Another program is writing {written}. Nothing was changed: stop it first.")
             with suppress(OSError):  # no server can have a lock there either
-                lock.acquire(_log_name(os.path.realpath(path)) + names.LOCK)
+                lock.acquire(prefix + names.LOCK)
         LogCheck(path, options, say).run()
     except LogInUse as problem:
         say(f"{problem}. Nothing was changed: stop that server first.")
-    except LogCheckError as problem:
+    except (LogCheckError, argument.ArgumentError) as problem:
         say(str(problem))
     except (FormatError, OSError) as problem:
         say(f"{path}: {problem}")
@@ -552,11 +558,25 @@ def run(words: Sequence[str], say: Say) -> int:
     return 1
 
 
+def _log_of(path: str) -> str:
+    """The manifest or file that an argument means.  Raises `ArgumentError` and `OSError`."""
+    if (folder := folder_of(path)) is None:
+        return path
+    files = folder.files()
+    if manifest := folder.manifest():
+        return manifest
+    if os.path.isfile(files.single_log):
+        return files.single_log
+    if os.path.isdir(os.path.dirname(files.manifest)):  # its manifest is lost
+        return files.manifest
+    raise LogCheckError(f"{path} has no append-only file")
+
+
 def _log_name(path: str) -> str:
     """The path of a manifest or another file of a log, without what follows `appendfilename`."""
     return re.sub(r"\.(manifest|[0-9]+\.(base\.rdb|base\.aof|incr\.aof)|[0-9a-f-]+\.(seg|swap)\.aof)\Z", "", path)
 
 
-def main() -> None:
+def main(words: Sequence[str] | None = None) -> NoReturn:
     """Run the program."""
-    run_program("miniredis-check-aof", HELP, run)
+    sys.exit(run_program("miniredis-check-aof", HELP, run, words))

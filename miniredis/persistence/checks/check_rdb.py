@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -9,6 +10,7 @@ from io import TextIOWrapper
 from typing import NoReturn
 
 from miniredis import __version__, operating_system
+from miniredis.data_folder.argument import Argument, ArgumentError, Kind, argument_of
 from miniredis.data_folder.disk import Disk
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.paging.queues import Queue
@@ -24,7 +26,7 @@ from miniredis.formats.registry import SkippedValue
 CHUNK = 1 << 20
 #: With each so many stubs, a stub stands for one more chunk: a long value would otherwise get too many.
 STUBS_PER_CHUNK = 1024
-USAGE = "Usage: miniredis-check-rdb <file.rdb>"
+USAGE = "Usage: miniredis-check-rdb <file.rdb | folder>"
 HELP = f"""{USAGE}
 
 Reads an RDB file to its end, without loading it, and says what is in it or where it is damaged. The exit status is 0
@@ -44,6 +46,8 @@ class RdbReport:
     keys: int = 0
     expiring: int = 0
     functions: int = 0
+    #: The number of databases that a server needs to load the file.
+    databases: int = 0
     aux: dict[str, str] = field(default_factory=dict)
     by_type: dict[str, int] = field(default_factory=dict)
     size: int = 0
@@ -88,6 +92,7 @@ def check_rdb(path: str, disk: Disk | None = None) -> RdbReport:
                     reader.finish()
             elif event == rdb_file.KEY:
                 report.keys += 1
+                report.databases = max(report.databases, reader.db + 1)
                 report.expiring += reader.expiry_ms >= 0
                 value = reader.value
                 kind = (
@@ -115,7 +120,11 @@ def run(words: Sequence[str], say: Say) -> int:
         return 1
     path = words[0]
     try:
+        path = _snapshot_of(path)
         report = check_rdb(path)
+    except ArgumentError as problem:
+        say(str(problem))
+        return 1
     except (FormatError, OSError) as problem:
         say(f"{path}: {problem}")
         say("This RDB file cannot be loaded.")
@@ -129,21 +138,42 @@ def run(words: Sequence[str], say: Say) -> int:
     return 0
 
 
-def run_program(name: str, text: str, check: Callable[[Sequence[str], Say], int]) -> NoReturn:
-    """Run `check` with the command line and exit with the status it returns; `text` is the output of --help."""
+def folder_of(path: str) -> Argument | None:
+    """None for the name of a file.  Raises `ArgumentError` for a server, and `OSError`."""
+    if os.path.isfile(path):
+        return None
+    argument = argument_of(path)
+    if argument.kind is Kind.SERVER:
+        argument.demand_folder("name the dir of that server, or one of its files")
+    return argument if os.path.isdir(argument.path) else None
+
+
+def _snapshot_of(path: str) -> str:
+    if (folder := folder_of(path)) is None:
+        return path
+    files = folder.files()
+    is_meant = os.path.isfile(files.snapshot) and not files.newer_names(chosen={"appendonly": []})
+    found = [files.snapshot] if is_meant else files.snapshots()
+    if len(found) != 1:
+        raise ArgumentError(f"Name one of: {', '.join(found)}" if found else f"{path} has no RDB file")
+    return found[0]
+
+
+def run_program(name: str, text: str, check: Callable[[Sequence[str], Say], int], given: Sequence[str] | None) -> int:
+    """Run `check` with these words or the command line, and return its status; `text` is the output of --help."""
     operating_system.end_without_traceback()
     if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # its encoding may lack the characters of a name
-    words = sys.argv[1:]
+    words = sys.argv[1:] if given is None else list(given)
     if words in (["-h"], ["--help"]):
         print(text)
-        sys.exit(0)
-    if words in (["-v"], ["--version"]):
+    elif words in (["-v"], ["--version"]):
         print(f"{name} {__version__}")
-        sys.exit(0)
-    sys.exit(check(words, print))
+    else:
+        return check(words, print)
+    return 0
 
 
-def main() -> None:
+def main(words: Sequence[str] | None = None) -> NoReturn:
     """Run the program."""
-    run_program("miniredis-check-rdb", HELP, run)
+    sys.exit(run_program("miniredis-check-rdb", HELP, run, words))

@@ -8,13 +8,13 @@ import time
 from argparse import ArgumentParser
 from collections.abc import Sequence
 from datetime import UTC, datetime
-from glob import escape, glob
 from typing import Final
 
 from miniredis.data_folder import names
+from miniredis.data_folder.argument import ArgumentError, Kind, argument_of
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import Directives, Folder
-from miniredis.data_folder.settings import DamagedSettings, file_name, read_settings
+from miniredis.data_folder.settings import DamagedSettings, read_settings
 from miniredis.formats.errors import FormatError
 from miniredis.persistence.history.timeline import Flush, Timeline
 
@@ -37,25 +37,19 @@ def settings_of(folder: str) -> Directives:
 
 def find_manifest(path: str) -> str:
     """The absolute path of the manifest that a user means.  Raises HistoryError."""
-    if not os.path.exists(path):
-        raise HistoryError(f"{path} does not exist")
-    path = os.path.abspath(path)
     if os.path.isfile(path) and path.endswith(names.MANIFEST):
-        return path
-    if settings := settings_of(path):
-        named = os.path.join(path, file_name(settings, "appenddirname"), file_name(settings, "appendfilename"))
-        if os.path.isfile(named + names.MANIFEST):
-            return named + names.MANIFEST
-    found = glob(os.path.join(escape(path), "*" + names.MANIFEST)) or [
-        each
-        for each in glob(os.path.join(escape(path), "*", "*" + names.MANIFEST))
-        if names.UNREAD not in os.path.basename(os.path.dirname(each))
-    ]
-    if not found:
-        raise HistoryError(f"{path} has no append-only file. A history needs appendonly yes and aof-history-seconds")
-    if len(found) > 1:
-        raise HistoryError(f"there are several append-only files. Name one of: {', '.join(sorted(found))}")
-    return found[0]
+        return os.path.abspath(path)
+    try:
+        argument = argument_of(path)
+        if argument.kind is Kind.SERVER:
+            argument.demand_folder("name the dir of that server")
+        if not os.path.exists(argument.path):
+            raise HistoryError(f"{path} does not exist")
+        if manifest := argument.manifest():
+            return manifest
+    except ArgumentError as problem:
+        raise HistoryError(str(problem)) from None
+    raise HistoryError(f"{path} has no append-only file. A history needs appendonly yes and aof-history-seconds")
 
 
 def read_timeline(manifest_path: str, now_s: int) -> Timeline:

@@ -1,0 +1,119 @@
+"""The data files that lie in a folder, for a program that does not have the configuration of their server."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from glob import escape, glob
+
+from miniredis.data_folder import names
+from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder.log_lock import is_locked
+from miniredis.data_folder.served_names import FileNames
+from miniredis.data_folder.settings import AUX_BYTES
+from miniredis.operating_system.other_processes import has_writer
+
+
+class DataFiles:
+    """`directives` name the files that a start would load.  All paths are absolute.  Methods raise `OSError`."""
+
+    def __init__(self, folder: str, directives: Directives) -> None:
+        self._folder = folder
+        self._names = FileNames.of(directives)
+        self.snapshot = os.path.join(folder, self._names.snapshot)
+        self.manifest = os.path.join(folder, self._names.manifest())
+        #: Redis before version 7 has its whole log in this file.
+        self.single_log = os.path.join(folder, self._names.prefix)
+
+    def exist(self) -> bool:
+        """Under any name."""
+        return self.would_load() or bool(self.manifests() or self.snapshots())
+
+    def would_load(self) -> bool:
+        return any(map(os.path.exists, (self.snapshot, os.path.dirname(self.manifest), self.single_log)))
+
+    def manifests(self, is_log_folder: bool = False) -> list[str]:
+        """Those of all logs, under any name."""
+        if is_log_folder:
+            return self._find("*" + names.MANIFEST)
+        found = [path for path in self._find("*", "*" + names.MANIFEST) if path == self.manifest or _parts(path)]
+        return [path for path in found if names.UNREAD not in os.path.basename(os.path.dirname(path))]
+
+    def snapshots(self) -> list[str]:
+        return [path for path in self._find("*.rdb") if not os.path.basename(path).startswith("temp-")]
+
+    def _find(self, *pattern: str) -> list[str]:
+        return sorted(filter(os.path.isfile, glob(os.path.join(escape(self._folder), *pattern))))
+
+    def is_log_on(self) -> bool:
+        """Whether a server is known to write a log here, which then has all its data."""
+        return any(map(_is_written, self.manifests())) or bool(has_writer(self.single_log))
+
+    def newer_names(self, chosen: Directives) -> dict[str, str]:
+        """The directives for files that are newer than all that a start would load, unless `chosen` rules them out."""
+        logs = [] if chosen.keys() & {"appendfilename", "appenddirname", "appendonly"} else self.manifests()
+        snapshots = []
+        if "dbfilename" not in chosen and not Folder(self._folder).was_opened():
+            snapshots = [path for path in self.snapshots() if _head(path) != _head(self.snapshot)]  # not its copies
+        # A server with a log writes a snapshot when it stops, so a snapshot counts only where no log is as new.
+        newest_log = max(logs, key=_log_time, default=self.manifest)
+        own_log_time = max(_log_time(self.manifest), _changed(self.single_log))
+        if _log_time(newest_log) > own_log_time:
+            folder, name = os.path.split(newest_log.removesuffix(names.MANIFEST))
+            return {"appenddirname": os.path.basename(folder), "appendfilename": name}
+        newest = max([self.snapshot, *snapshots], key=lambda path: (_saved_s(path), _changed(path)))
+        if not own_log_time and newest != self.snapshot:
+            return {"dbfilename": os.path.basename(newest)}
+        return {}
+
+    def is_log_outdated(self) -> bool:
+        """Whether Redis has begun its snapshot after the log's last write.  Our own snapshots say that themselves."""
+        if _aux(self.snapshot, b"log-state") or self.is_log_on():
+            return False
+        return 0 < max(_log_time(self.manifest), _changed(self.single_log)) < _saved_s(self.snapshot)
+
+    def has_log(self) -> bool:
+        return os.path.exists(self.manifest) or os.path.exists(self.single_log)
+
+
+def _parts(manifest: str) -> list[str]:
+    """The bases and increments beside a manifest."""
+    prefix = escape(manifest.removesuffix(names.MANIFEST))
+    return [path for suffix in (*names.BASES, names.INCREMENT) for path in glob(f"{prefix}.[0-9]*{suffix}")]
+
+
+def _is_written(manifest: str) -> bool:
+    increments = [path for path in _parts(manifest) if path.endswith(names.INCREMENT)]
+    has_lock = is_locked(manifest.removesuffix(names.MANIFEST) + names.LOCK)
+    # A log that was just turned on has no base yet, and lacks the earlier writes.
+    return len(increments) < len(_parts(manifest)) and (has_lock or any(map(has_writer, increments)))
+
+
+def _log_time(manifest: str) -> float:
+    return max(map(_changed, _parts(manifest)), default=0)
+
+
+def _changed(path: str) -> float:
+    with suppress(FileNotFoundError):
+        return os.path.getmtime(path)
+    return 0
+
+
+def _head(snapshot: str) -> bytes:
+    with suppress(FileNotFoundError, IsADirectoryError), open(snapshot, "rb") as file:
+        return file.read(AUX_BYTES)
+    return b""
+
+
+def _aux(snapshot: str, name: bytes) -> bytes:
+    """The bytes of an RDB file from the value of this aux field on."""
+    return _head(snapshot).partition(b"\xfa%c%b" % (len(name), name))[2]
+
+
+def _saved_s(snapshot: str) -> int:
+    """When the snapshot was begun; 0 if it does not say.  Unlike the time of the file, this survives a copy."""
+    value = _aux(snapshot, b"ctime")
+    if value.startswith(b"\xc2"):  # an integer of 32 bits
+        return int.from_bytes(value[1:5], "little")
+    digits = value[1 : 1 + value[0]] if value else b""
+    return int(digits) if digits.isdigit() else 0
