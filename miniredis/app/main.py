@@ -31,7 +31,8 @@ def main(words: Sequence[str] | None = None) -> None:
     miniredis-server has no subcommands: it must take any first word as the name of a file, as redis-server does.
     """
     given = sys.argv[1:] if words is None else words
-    if given and given[0] in SUBCOMMANDS:
+    # For release 0.8, a file named `cluster` or `sentinel` was a configuration.
+    if given and given[0] in SUBCOMMANDS and not (SUBCOMMANDS[given[0]].program and os.path.isfile(given[0])):
         open_standard_descriptors()
         sys.exit(SUBCOMMANDS[given[0]].run(given[1:]))
     prepare_process()
@@ -66,6 +67,8 @@ def cluster(words: Sequence[str] | None = None) -> None:
     given = list(sys.argv[1:] if words is None else words)
     if not is_question(given):
         count = given.pop(0) if given and given[0].isdigit() else "6"
+        if not count.strip("0"):
+            sys.exit("miniredis-cluster: a cluster needs at least one node")
         given += ["--cluster-local", count]
     run(start_or_exit(given, "miniredis-cluster"))
 

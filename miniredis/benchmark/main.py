@@ -6,6 +6,7 @@ the ratios are reliable.
 
 from __future__ import annotations
 
+import os
 import shlex
 import sys
 from collections.abc import Sequence
@@ -98,6 +99,10 @@ class BenchmarkOptions(Options):
             host, colon, port = self["compare"].rpartition(":")
             if not colon or not host or not port.isdigit():
                 raise UsageError("--compare takes HOST:PORT")
+        for option in ("json", "plot"):  # now, so that no run is lost
+            path = Path(self[option])
+            if self[option] and (path.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK)):
+                raise UsageError(f"--{option}: {path} cannot be written; name a file in a folder that exists")
 
     def test_names(self) -> list[str]:
         return [name.strip().lower() for name in self["tests"].split(",") if name.strip()]
@@ -194,11 +199,18 @@ class Benchmark:
         else:
             for line in table_end(self.results):
                 print(line, file=self.out, flush=True)
-        if options["json"]:
-            Path(options["json"]).write_text(as_json(self.results), "utf-8")
-        if options["plot"]:
-            title = f"{options['clients']} clients, pipeline {options['pipeline']}"
-            Path(options["plot"]).write_text(as_plot(self.results, title), "utf-8")
+        try:
+            if options["json"]:
+                Path(options["json"]).write_text(as_json(self.results), "utf-8")
+            if options["plot"]:
+                title = f"{options['clients']} clients, pipeline {options['pipeline']}"
+                Path(options["plot"]).write_text(as_plot(self.results, title), "utf-8")
+        except OSError as problem:
+            raise LoadFailed(f"the results cannot be saved: {problem}") from problem
+        for series in self.results:
+            for result in (*series.ours, *series.other):
+                if result.errors >= result.requests > 0:
+                    raise LoadFailed(f"{series.name} measured only errors: {result.first_error}")
 
 
 def main(words: Sequence[str] | None = None) -> None:

@@ -21,6 +21,7 @@ from twisted.internet.task import react
 
 from embedded.processes import ENVIRONMENT, ROOT, RUN_SERVER, RUN_TWISTD
 from miniredis.app import main
+from miniredis.app.programs.local_cluster import LocalCluster
 from miniredis.app.programs.subcommands import SUBCOMMANDS
 from miniredis.app.reactor import new_reactor
 
@@ -78,7 +79,10 @@ def test_help_is_short_and_names_the_program(run: Run, command: str) -> None:
 
 @pytest.mark.parametrize("name", SUBCOMMANDS)
 def test_help_as_a_subcommand_shows_the_same_text(run: Run, name: str) -> None:
-    assert run("miniredis help", name) == run("miniredis", name, "--help")
+    status, text, errors = run("miniredis", name, "--help")
+    if name in ("cluster", "sentinel"):  # release 0.8 showed the directives for these topics
+        text += f"\nDirectives about {name}:\n" + run("miniredis --help", name)[1]
+    assert run("miniredis help", name) == (status, text, errors)
     assert f"miniredis {name} " in run("miniredis help")[1]
 
 
@@ -106,6 +110,47 @@ def test_the_long_help_and_single_directives_can_be_reached(run: Run, command: s
 def test_a_mistyped_subcommand_gets_a_suggestion(run: Run) -> None:
     assert run("miniredis", "imprt", "x.csv")[2].endswith("Did you mean import?")
     assert run("miniredis", "version")[2].endswith("Did you mean --version?")
+
+
+def test_each_program_is_a_subcommand(run: Run) -> None:
+    assert {each.program for each in SUBCOMMANDS.values()} == {*SCRIPTS, ""} - {"miniredis", "miniredis-server"}
+    for typed, meant in {"check_aof": "check-aof", "chek-rdb": "check-rdb", "Benchmark": "benchmark"}.items():
+        assert run("miniredis", typed)[2].endswith(f"Did you mean {meant}?")
+
+
+def test_a_configuration_may_have_the_name_of_a_program(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    Path("sentinel").write_text("port 7001\n")
+    monkeypatch.setattr(main, "run", lambda start: print(start.config.int("port"), start.config.sentinel))
+    assert run("miniredis", "sentinel") == (0, "7001 False\n", "")
+
+
+def test_a_cluster_has_the_nodes_that_were_asked_for(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(main, "run", lambda start: print(LocalCluster(start, None).ports()))
+    assert run("miniredis cluster", "2") == (0, "[30001, 30002]\n", "")
+    assert run("miniredis cluster", "0")[0] == 1
+
+
+@pytest.mark.parametrize("option", ["--host cache.example", "--client ann", "--days 7", "--rsa", "--password x"])
+def test_gencert_ignores_no_option(run: Run, option: str) -> None:
+    assert run("miniredis gencert", "plain")[0] == 0
+    status, _, errors = run("miniredis gencert", "plain", *option.split())
+    assert status == 1
+    for name in errors.partition("Delete ")[2].partition(" to have")[0].split(", "):
+        os.unlink(f"plain/{name}")
+    assert [run("miniredis gencert", "plain", *option.split())[0] for _ in range(2)] == [0, 0]
+
+
+def test_gencert_makes_no_second_authority(run: Run) -> None:
+    run("miniredis gencert")
+    os.unlink("tls/ca.key")
+    authority = Path("tls/ca.crt").read_bytes()
+    assert run("miniredis gencert")[0] == 0
+    os.unlink("tls/client.crt")
+    assert (run("miniredis gencert")[0], Path("tls/ca.crt").read_bytes()) == (1, authority)
+
+
+def test_the_benchmark_refuses_a_missing_folder_before_it_runs(run: Run) -> None:
+    assert "--json: missing/a.json cannot be written" in run("miniredis benchmark", "--json", "missing/a.json")[2]
 
 
 def test_a_configuration_file_needs_no_extension(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:

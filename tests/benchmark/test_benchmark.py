@@ -172,7 +172,8 @@ def test_a_wrong_password_ends_the_benchmark(bench: Bench) -> None:
 def test_error_replies_are_reported(bench: Bench) -> None:
     port = bench.serve()
     bench.servers[0].connect().call(b"SET", b"mylist", b"no list")
-    bench.run("-p", port, "-n", 20, "-c", 1, "-t", "lpush", "-q")
+    with pytest.raises(LoadFailed, match="lpush measured only errors"):
+        bench.run("-p", port, "-n", 20, "-c", 1, "-t", "lpush", "-q")
     assert "lpush: 20 error replies, the first: WRONGTYPE" in bench.out.getvalue()
 
 

@@ -2,7 +2,7 @@
 
 All files are in one folder: ca.crt and ca.key, server.crt/.key, client.crt/.key, and redis.crt/.key, which is valid for
 both uses: nodes that connect to each other need it.  redis.dh is created on request.  Existing files are kept, so the
-program can be called again to add missing ones.
+program can be called again to add missing ones.  It fails if a kept certificate is not what the options ask for.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import base64
 import os
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
@@ -26,6 +27,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from miniredis import __version__, operating_system
 
 DEFAULT_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
+NAMES: Final = ("server", "client", "redis")
 SERVER: Final = ExtendedKeyUsageOID.SERVER_AUTH
 CLIENT: Final = ExtendedKeyUsageOID.CLIENT_AUTH
 #: Diffie-Hellman groups of RFC 7919: the size of the prime in bits -> the X of its formula.
@@ -57,6 +59,10 @@ def make_all(options: CertificateOptions) -> list[Path]:
     options.folder.mkdir(parents=True, exist_ok=True)
     written: list[Path] = []
     authority = load_authority(options.folder)
+    if authority is None and len(missing := _missing(options.folder)) < len(NAMES):
+        if not missing and (options.folder / "ca.crt").exists():
+            return written
+        raise ValueError(f"{options.folder} lacks ca.crt or ca.key, and a new authority would not fit its certificates")
     if authority is None:
         authority = make_authority(options)
         written += write_pair(options.folder, "ca", authority.key, [authority.certificate], b"")
@@ -70,6 +76,48 @@ def make_all(options: CertificateOptions) -> list[Path]:
             key, certificate = make_certificate(authority, options, common, hosts, uses)
             written += write_pair(options.folder, name, key, [certificate], options.password)
     return written
+
+
+def _missing(folder: Path) -> list[str]:
+    return [f"{name}.crt" for name in NAMES if not (folder / f"{name}.crt").exists()]
+
+
+def demand_fitting(folder: Path, given: argparse.Namespace) -> None:
+    """Raise `ValueError` if a certificate that would be kept lacks what an option asks for."""
+    lacks = {}
+    if _missing(folder):  # the other options are for the new certificates
+        given = argparse.Namespace(host=given.host, client=given.client, days=None, rsa=False, password="")
+    for name in NAMES:
+        with suppress(FileNotFoundError):
+            certificate = x509.load_pem_x509_certificate((folder / f"{name}.crt").read_bytes())
+            if lack := _lack_of(certificate, folder / f"{name}.key", name == "client", given):
+                lacks[f"{name}.crt"] = lack
+    if lacks:
+        name, lack = next(iter(lacks.items()))
+        advice = f"Delete {', '.join(lacks)} to have them made again by the same authority, or name another folder"
+        raise ValueError(f"{folder / name} exists, and {lack}. {advice}")
+
+
+def _lack_of(certificate: x509.Certificate, key: Path, is_client: bool, given: argparse.Namespace) -> str:
+    hosts: list[x509.GeneralName] = []
+    with suppress(x509.ExtensionNotFound):
+        hosts = list(certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
+    clients = [each.value for each in certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
+    lifetime = certificate.not_valid_after_utc - certificate.not_valid_before_utc
+    if not is_client and (missing := [host for host in given.host or [] if alternative_name(host) not in hosts]):
+        return f"is not valid for {missing[0]}"
+    if is_client and given.client is not None and given.client not in clients:
+        return f"is not for the client {given.client}"
+    if given.days is not None and lifetime.days != given.days:
+        return f"is for {lifetime.days} days"
+    if given.rsa and not isinstance(certificate.public_key(), rsa.RSAPublicKey):
+        return "has no RSA key"
+    if given.password:
+        try:
+            serialization.load_pem_private_key(key.read_bytes(), given.password.encode())
+        except (TypeError, ValueError):
+            return "its key does not have this password"
+    return ""
 
 
 def load_authority(folder: Path) -> Authority | None:
@@ -204,8 +252,8 @@ def main(words: Sequence[str] | None = None) -> int:
     )
     parser.add_argument("folder", nargs="?", default="tls", help="folder for the files (default: tls)")
     parser.add_argument("--host", action="append", help="name or address of the server; may be repeated")
-    parser.add_argument("--client", default="default", help="common name in the client's certificate")
-    parser.add_argument("--days", type=int, default=3650, help="how long the certificates are valid (default: 3650)")
+    parser.add_argument("--client", help="common name in the client's certificate (default: default)")
+    parser.add_argument("--days", type=int, help="how long the certificates are valid (default: 3650)")
     parser.add_argument("--rsa", action="store_true", help="create RSA keys, for old clients")
     parser.add_argument("--password", default="", help="encrypt the private keys, except the authority's")
     parser.add_argument("--dh-bits", type=int, default=0, help="create Diffie-Hellman parameters of this size")
@@ -214,12 +262,13 @@ def main(words: Sequence[str] | None = None) -> int:
     options = CertificateOptions(
         Path(given.folder),
         given.host or list(DEFAULT_HOSTS),
-        given.client,
-        given.days,
+        "default" if given.client is None else given.client,
+        3650 if given.days is None else given.days,
         given.rsa,
         given.password.encode(),
     )
     try:
+        demand_fitting(options.folder, given)
         written = make_all(options)
         if given.dh_bits:
             written.append(make_dh_parameters(options.folder, given.dh_bits))
@@ -228,4 +277,6 @@ def main(words: Sequence[str] | None = None) -> int:
         return 1
     for path in written:
         print(path)
+    if not written:
+        print(f"{options.folder} has all files already, and they are kept.", file=sys.stderr)
     return 0

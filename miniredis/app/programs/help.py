@@ -79,7 +79,7 @@ Usage: miniredis-cluster [nodes] [--directive word ...] ...
        miniredis-cluster -v | --version
        miniredis-cluster -h | --help
 
-Starts a test cluster on this machine, with the given number of nodes (default 6, at least 3), each in its own process.
+Starts a test cluster on this machine, with the given number of nodes (default 6), each in its own process.
 From six nodes on, each primary has a replica. Ctrl-C stops all nodes.
 
   --port 0..65535  [30001]

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from miniredis.app.programs.help import print_help
+from miniredis.app.programs.help import help_for, print_help
 from miniredis.app.programs.subcommands import SUBCOMMANDS
 
 
 def main(words: Sequence[str]) -> int:
     topics = [word for word in words if word not in ("help", "-h", "--help")]
     if len(topics) == 1 and topics[0] in SUBCOMMANDS:
-        return SUBCOMMANDS[topics[0]].run(["--help"])
+        status = SUBCOMMANDS[topics[0]].run(["--help"])
+        if SUBCOMMANDS[topics[0]].program and (directives := help_for("miniredis", topics[0])):
+            print(f"\nDirectives about {topics[0]}:\n{directives}", end="")
+        return status
     return print_help("miniredis", " ".join(topics))

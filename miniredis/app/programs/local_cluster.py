@@ -37,7 +37,6 @@ from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE
 from miniredis.modules.files import is_file_name
 
 FIRST_PORT: Final = 30001
-MIN_NODES: Final = 3
 KILL_AFTER_S: Final = 10.0
 #: How often the parent looks whether a node has exited.
 POLL_S: Final = 0.05
@@ -176,7 +175,7 @@ class LocalCluster(Service):
 
     def ports(self) -> list[int]:
         first = FIRST_PORT if self.config.is_default("port") else self.config.int("port")
-        return [first + number for number in range(max(self.config.int("cluster-local"), MIN_NODES))]
+        return [first + number for number in range(self.config.int("cluster-local"))]
 
     def setServiceParent(self, parent: Any) -> None:
         self.log.serve(parent)

@@ -1,0 +1,297 @@
+"""Every program on every kind of argument.  Looking changes nothing, and status 0 means that the work was done."""
+
+import io
+import os
+import subprocess
+import sys
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+import redis
+
+import miniredis
+import reference_servers
+from embedded.processes import ENVIRONMENT
+from miniredis import operating_system
+from miniredis.app.main import main
+from miniredis.app.programs import console
+from miniredis.persistence import aof_files
+
+from oracle.servers import free_port, limited, until
+
+pytestmark = pytest.mark.external
+
+SERVERS = ["miniredis", "redis8", "valkey"]
+LOG = ["--appendonly", "yes", "--appendfsync", "always"]
+OTHER_NAMES = ["--appenddirname", "logs", "--appendfilename", "shop.aof"]
+#: The first key is in a snapshot, and the others are written later.
+KEYS = 11
+
+
+@pytest.fixture
+def run(tmp_path, capfd, monkeypatch):
+    """Runs `miniredis` in this process, in an empty folder; returns the status, the output and the error output."""
+
+    def serve(membership, port):
+        url = f"unix://{membership.sockets.path('redis.sock')}"
+        print(redis.from_url(url, password=membership.welcome.password or None).dbsize())
+
+    def run(*words, given=""):
+        monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(given.encode())))
+        capfd.readouterr()
+        with pytest.raises(SystemExit) as end:
+            main([str(word) for word in words])
+        return end.value.code, *capfd.readouterr()
+
+    (tmp_path / "work").mkdir()
+    monkeypatch.chdir(tmp_path / "work")
+    monkeypatch.setattr(operating_system, "end_without_traceback", lambda: None)
+    monkeypatch.setattr(console.signal, "signal", lambda number, handler: None)
+    monkeypatch.setattr(console, "serve", serve)
+    (tmp_path / "new.csv").write_text("id,name\n100,ann\n")
+    return run
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Starts a server in `tmp_path/data`; returns its process, its port and a client."""
+
+    def start(name, *options):
+        command = [sys.executable, "-P", "-m", "miniredis"] if name == "miniredis" else reference_servers.command(name)
+        port = free_port()
+        (tmp_path / "data").mkdir(exist_ok=True)
+        place = ["--port", str(port), "--bind", "127.0.0.1", "--dir", str(tmp_path / "data")]
+        words = [command[0], *command[1:][: 3 * (name == "miniredis")], *place, "--repl-diskless-sync-delay", "0"]
+        process = subprocess.Popen(**limited([*words, *options]), env=ENVIRONMENT, stdout=subprocess.DEVNULL)
+        stack.callback(process.wait)
+        stack.callback(process.kill)
+        client = stack.enter_context(redis.Redis("127.0.0.1", port, retry=None))
+
+        def answers():
+            assert process.poll() is None
+            try:
+                return client.ping()
+            except redis.ConnectionError:
+                return False
+
+        until(answers)
+        return process, port, client
+
+    with ExitStack() as stack:
+        yield start
+
+
+def fill(client):
+    for number in range(KEYS):
+        client.hset(f"shop:{number}", "name", number)
+        if number == 0:
+            client.save()
+
+
+def stop(process):
+    process.terminate()
+    assert process.wait() == 0
+
+
+def contents(folder):
+    return {path: path.is_file() and path.read_bytes() for path in folder.rglob("*")}
+
+
+def look(run, argument, *options):
+    """For each program that shows keys: their number, or the error output if it failed."""
+    shown = {
+        "shell": (run("shell", *options, argument, "dbsize"), int),
+        "session": (run("shell", *options, argument, given="multi\ndbsize\nexec\n"), lambda out: int(out.split()[-1])),
+        "console": (run("console", *options, argument), int),
+        "backup": (run("backup", *options, argument, "../backups/new"), lambda out: keys_in("../backups/new")),
+    }
+    if not options:
+        shown["export"] = run("export", "-", argument, "--prefix", "shop:"), lambda out: out.count("\n")
+        run("import", "../new.csv", argument, "--dry-run")
+    assert os.path.exists("../backups") == (shown["backup"][0][0] == 0)
+    assert os.listdir() == []
+    return {name: err if status else count(out) for name, ((status, out, err), count) in shown.items()}
+
+
+def keys_in(backup):
+    with miniredis.open(backup, readonly=True) as db:
+        return db.client().dbsize()
+
+
+def check(run, argument):
+    """The programs that accept the files of this argument."""
+    restore = ["restore", argument, "--to", "2000-01-01", "restored"]
+    assert run(*restore)[0] == 1 and os.listdir() == []
+    return {name for name in ("check-aof", "check-rdb", "history") if run(name, argument)[0] == 0}
+
+
+def all_say(results, text):
+    return all(isinstance(each, str) and text in each for each in results.values())
+
+
+@pytest.mark.parametrize(
+    ("name", "form"),
+    [
+        ("miniredis", "{port}"),
+        ("miniredis", "{socket}"),
+        ("redis8", "127.0.0.1:{port}"),
+        ("valkey", "redis://127.0.0.1:{port}/0"),
+    ],
+)
+def test_a_server(run, start, tmp_path, name, form):
+    _, port, client = start(name, "--unixsocket", str(tmp_path / "s"))
+    fill(client)
+    client.hexpire("shop:1", 1000, "name")
+    argument = form.format(port=port, socket=tmp_path / "s")
+    results = look(run, argument)
+    assert "is an address, not a folder" in results.pop("console")
+    assert set(results.values()) == {KEYS}
+    assert check(run, argument) == set()
+    assert run("import", "../new.csv", argument)[0] == run("shell", argument, "set", "a", 1)[0] == 0
+    assert (client.dbsize(), os.listdir()) == (KEYS + 2, [])
+
+
+@pytest.mark.parametrize("has_log", [True, False], ids=["log", "snapshot"])
+@pytest.mark.parametrize("name", SERVERS)
+def test_the_folder_of_a_running_server(run, start, tmp_path, name, has_log):
+    # Our server would add a checksum to its log while the programs look.
+    _, port, client = start(name, *LOG * has_log, *["--aof-checksum", "no"] * (name == "miniredis"))
+    fill(client)
+    before = contents(folder := tmp_path / "data")
+    results = look(run, folder)
+    assert set(results.values()) == {KEYS} if has_log else all_say(results, f"127.0.0.1:{port}")
+    assert check(run, folder) == ({"check-rdb", "check-aof", "history"} if has_log else {"check-rdb"})
+    for words in (["shell", folder, "set", "a", 1], ["shell", folder, "save"], ["import", "../new.csv", folder]):
+        status, _, err = run(*words)
+        assert status and f"127.0.0.1:{port}" in err
+    assert run("check-aof", "--fix", folder)[0] == 1
+    status, out, err = run("shell", "--readonly", folder, "dbsize")
+    assert (status, int(out), "last snapshot" in err) == (0, KEYS if has_log else 1, not has_log)
+    if name != "miniredis":
+        with pytest.raises(miniredis.OpenError, match=f"in use by .*127.0.0.1:{port}"):
+            miniredis.open(folder)
+    assert contents(folder) == before
+
+
+@pytest.mark.parametrize("has_log", [True, False], ids=["log", "snapshot"])
+@pytest.mark.parametrize("name", SERVERS)
+def test_the_folder_of_a_stopped_server(run, start, tmp_path, name, has_log):
+    process, _, client = start(name, *LOG * has_log, "--save", "" if has_log else "1000 1")
+    fill(client)
+    stop(process)
+    before = contents(folder := tmp_path / "data")
+    assert set(look(run, folder).values()) == {KEYS}
+    assert check(run, folder) == ({"check-rdb", "check-aof", "history"} if has_log else {"check-rdb"})
+    (tmp_path / "faulty.csv").write_text('n\n"1,234"\n')
+    assert run("import", "../faulty.csv", folder)[0] == 2
+    assert contents(folder) == before
+    status, _, err = run("import", "../new.csv", folder) if has_log else run("shell", folder, "set", "a", 1)
+    assert (status, f"Adopted {folder}" in err, keys_in(folder)) == (0, True, KEYS + 1)
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "is_running"),
+    [
+        ("miniredis", LOG + OTHER_NAMES, False),
+        ("redis8", LOG + OTHER_NAMES, True),
+        ("valkey", ["--dbfilename", "a.rdb"], False),
+    ],
+)
+def test_files_with_other_names(run, start, tmp_path, name, options, is_running):
+    process, _, client = start(name, *options)
+    fill(client)
+    if not is_running:
+        stop(process)
+    before = contents(folder := tmp_path / "data")
+    results = look(run, folder)
+    assert all_say(results, "--with ")
+    advice = results["backup"][results["backup"].index("--with") :].split()
+    assert set(look(run, folder, *advice).values()) == {KEYS}
+    assert "check-rdb" in check(run, folder)
+    assert contents(folder) == before
+
+
+def test_a_log_that_redis_has_given_up_hides_no_newer_snapshot(run, start, tmp_path):
+    process, _, client = start("redis8", *LOG)
+    client.hset("shop:0", "name", 0)
+    client.config_set("appendonly", "no")
+    fill(client)
+    stop(process)
+    for path in (tmp_path / "data" / "appendonlydir").iterdir():
+        os.utime(path, (path.stat().st_mtime - 10,) * 2)
+    assert set(look(run, tmp_path / "data").values()) == {KEYS}
+
+
+@pytest.mark.parametrize("keywords", [{}, {"appendonly": False}], ids=str)
+def test_a_live_folder(run, tmp_path, keywords):
+    with miniredis.open(tmp_path / "data", requirepass="secret", **keywords) as db:
+        fill(db.client())
+        assert set(look(run, tmp_path / "data").values()) == {KEYS}
+        assert run("import", "../new.csv", tmp_path / "data")[::2] == (0, "")
+        assert db.client().dbsize() == KEYS + 1
+
+
+def test_a_closed_folder_and_its_parent(run, tmp_path):
+    with miniredis.open(folder := tmp_path / "data" / "app") as db:
+        fill(db.client())
+    before = contents(folder.parent)
+    assert all_say(look(run, folder.parent), f"there is one in {folder}")
+    assert check(run, folder.parent) == set()
+    assert check(run, folder) == {"check-rdb", "check-aof", "history"}
+    for words in (["backup", folder, "../copy"], ["export", "-", folder, "--prefix", "shop:"]):
+        assert run(*words)[0] == 0
+    assert run("import", "../new.csv", folder, "--dry-run")[0] == run("shell", "--readonly", folder, "ping")[0] == 0
+    assert contents(folder.parent) == before
+    assert set(look(run, folder).values()) == {KEYS}
+
+
+@pytest.mark.parametrize("kind", ["missing", "empty", "file", "port"])
+def test_nothing(run, tmp_path, kind):
+    (tmp_path / "data" / "empty").mkdir(parents=True)
+    (tmp_path / "data" / "file").write_text("text")
+    argument = free_port() if kind == "port" else tmp_path / "data" / kind
+    before = contents(tmp_path / "data")
+    assert all_say(look(run, argument), "")
+    assert check(run, argument) == set()
+    assert contents(tmp_path / "data") == before
+
+
+@pytest.mark.parametrize(
+    ("given", "output"),
+    [
+        ("get a\nselect 2\nwatch a\nmulti\nget a\nincr a\nexec\n", "\nOK\nOK\nOK\nQUEUED\nQUEUED\n\n1\n"),
+        ("select 2\neval \"return type(redis.pcall('incr', 'a'))\" 0\n", "OK\nnumber\n"),
+        ("multi\nselect 2\neval \"return redis.call('incr', 'a')\" 0\nexec\n", "OK\nQUEUED\nQUEUED\nOK\n1\n"),
+    ],
+)
+def test_the_first_write_of_a_session_creates_the_database(run, given, output):
+    status, out, err = run("shell", "2026", given=given)
+    assert (status, out, err.splitlines()[-1]) == (0, output, f"Created the database {Path('2026').resolve()}")
+    assert run("shell", "-n", 2, "2026", "get", "a") == (0, "1\n", "")
+
+
+def test_a_mistyped_write_creates_nothing(run):
+    status, out, _ = run("shell", "new", given="sett a 1\nset a\n")
+    assert (status, out.count("ERR"), os.listdir()) == (1, 2, [])
+
+
+@pytest.mark.parametrize("name", ["redis8", "valkey"])
+def test_a_server_does_not_start_on_a_log_that_redis_writes(start, tmp_path, name):
+    fill(start(name, *LOG)[2])
+    before = contents(tmp_path / "data")
+    words = [sys.executable, "-P", "-m", "miniredis", "--port", str(free_port()), "--dir", tmp_path / "data", *LOG]
+    done = subprocess.run(words, env=ENVIRONMENT, capture_output=True, text=True, timeout=60)
+    assert (done.returncode, "Another program is writing" in done.stdout) == (1, True)
+    assert contents(tmp_path / "data") == before
+
+
+def test_a_descriptor_that_a_fork_has_kept_is_no_other_program(tmp_path):
+    path = str(tmp_path / "appendonly.aof.1.incr.aof")
+    written = lambda: aof_files.foreign_written(str(tmp_path / "appendonly.aof"), "")  # noqa: E731
+    descriptor = aof_files.Disk().open_append(path)
+    assert written() == ""
+    os.close(descriptor)
+    with open(path, "ab"):
+        assert written() == path
+    assert written() == ""
