@@ -154,7 +154,7 @@ def test_a_server(run, start, tmp_path, name, form):
 
 @pytest.mark.parametrize("has_log", [True, False], ids=["log", "snapshot"])
 @pytest.mark.parametrize("name", SERVERS)
-def test_the_folder_of_a_running_server(run, start, tmp_path, name, has_log):
+def test_the_folder_of_a_running_server(run, start, tmp_path, caplog, name, has_log):
     # Our server would add a checksum to its log while the programs look.
     _, port, client = start(name, *LOG * has_log, *["--aof-checksum", "no"] * (name == "miniredis"))
     fill(client)
@@ -171,7 +171,7 @@ def test_the_folder_of_a_running_server(run, start, tmp_path, name, has_log):
     if name != "miniredis":
         with pytest.raises(miniredis.OpenError, match=f"in use by .*127.0.0.1:{port}"):
             miniredis.open(folder)
-    assert contents(folder) == before
+    assert (contents(folder), caplog.messages) == (before, [])
 
 
 @pytest.mark.parametrize("has_log", [True, False], ids=["log", "snapshot"])
@@ -212,7 +212,7 @@ def test_files_with_other_names(run, start, tmp_path, name, options, is_running)
     assert contents(folder) == before
 
 
-def test_a_log_that_redis_has_given_up_hides_no_newer_snapshot(run, start, tmp_path):
+def test_a_log_that_redis_has_given_up_hides_no_newer_snapshot(run, start, tmp_path, caplog):
     process, _, client = start("redis8", *LOG)
     client.hset("shop:0", "name", 0)
     client.config_set("appendonly", "no")
@@ -221,6 +221,7 @@ def test_a_log_that_redis_has_given_up_hides_no_newer_snapshot(run, start, tmp_p
     for path in (tmp_path / "data" / "appendonlydir").iterdir():
         os.utime(path, (path.stat().st_mtime - 10,) * 2)
     assert set(look(run, tmp_path / "data").values()) == {KEYS}
+    assert caplog.messages == []
 
 
 @pytest.mark.parametrize("keywords", [{}, {"appendonly": False}], ids=str)

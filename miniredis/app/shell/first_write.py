@@ -11,6 +11,7 @@ import os
 import re
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 from tempfile import TemporaryDirectory
 from typing import Final
 
@@ -102,7 +103,7 @@ class FirstWriteConnection(Connection):
 
     def _go_to_folder(self) -> None:
         now = argument_of(self._argument.path, self._directives)
-        now.demand_unused()
+        replace(now, name=self._argument.name).demand_unused()
         if self._argument.is_ambiguous and self._argument.name.count(".") > 1:  # unlike notes.local
             raise ArgumentError(self._argument.absence())
         news, earlier = now.news_of_write(self._directives), list(self._earlier)
