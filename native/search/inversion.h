@@ -16,8 +16,8 @@
 #define MASK_BYTES ((MAX_FIELDS + 6) / 7)
 #define STEM_MARK '+'
 
-/* For each byte: what a word has for it.  SEPARATORS and CONTROL in tokenizer.py.  A SUSPECT stays as it is, but may
- * begin a break or an invisible character of word_parts.py.
+/* For each byte: what a word has for it.  SEPARATORS and CONTROL in tokenizer.py.  A SUSPECT is beyond ASCII.  It
+ * stays as it is, but its word may have parts for word_parts.py.
  */
 enum { SEPARATOR = 256, CONTROL, SUSPECT };
 static uint16_t letters[256];
@@ -52,7 +52,7 @@ typedef struct {
     Lexicon *lexicon;
     PyObject *stopwords, *stem_of, *on_new;
     Py_ssize_t min_stemmed;
-    int language, counts, may_have_breaks;
+    int language, counts, may_have_parts;
     Text *texts;
     Word *words;
     Occurrence *occurrences;
@@ -70,9 +70,8 @@ fill_letters(void)
         letters[code] = (uint16_t)(code < 32 || code == 127 ? CONTROL : code >= 'A' && code <= 'Z' ? code + 32 : code);
     for (code = 0; code < sizeof separators; code++)
         letters[(uint8_t)separators[code]] = SEPARATOR;
-    for (code = 0xC2; code <= 0xEF; code++)
-        if (code < 0xD0 || (code > 0xD4 && code < 0xE4) || code == 0xEF) /* not Cyrillic, Han or Hangul */
-            letters[code] = SUSPECT;
+    for (code = 128; code < 256; code++)
+        letters[code] = SUSPECT;
 }
 
 static int
@@ -104,7 +103,7 @@ split_text(Inversion *inversion, const Text *text, char *room)
         if (letter < SEPARATOR) {
             *room++ = (char)letter;
         } else if (letter != SEPARATOR) {
-            inversion->may_have_breaks = 1;
+            inversion->may_have_parts = 1;
             if (letter == SUSPECT)
                 *room++ = (char)text->data[at];
         } else if (room > start) {

@@ -392,7 +392,7 @@ add_texts(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     return Py_BuildValue("(NIKKKN)", ids, inversion.term_count, (unsigned long long)inversion.length,
                          (unsigned long long)inversion.max_frequency, (unsigned long long)inversion.detail_bytes,
-                         PyBool_FromLong(inversion.may_have_breaks));
+                         PyBool_FromLong(inversion.may_have_parts));
 }
 
 static PyMethodDef methods[] = {

@@ -6,13 +6,20 @@ from typing import Final
 
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer, segmented_words
-from miniredis.modules.search.analysis.word_parts import has_breaks, next_break, next_broken_word, with_blanks
+from miniredis.modules.search.analysis.word_parts import (
+    Reading,
+    bare_terms,
+    end_of_parts,
+    has_parts,
+    reading_of,
+    written_words,
+)
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import Definition, Field
 
 #: An occurrence is stored as one number: position * FIELD_PLACES + number of the text field.
 FIELD_PLACES: Final = 128
-#: The parts in about so many bytes of a broken word are added in one step.
+#: The parts in about so many bytes of a long word are added in one step.
 PART_BYTES_AT_ONCE: Final = 4096
 _NO_GROUPS: Final[list[bytes]] = []
 
@@ -33,7 +40,9 @@ class DocumentTerms:
         self.position: int = 0
         #: The number of words, each counted with the weight of its field.
         self.length: int = 0
-        #: The terms of the parts of broken words, each at the position of its word; see word_parts.py.
+        #: What the parts of words add to that length, for plain texts.
+        self.length_of_parts: int = 0
+        #: The terms of the parts of words, each at the position of its word; see word_parts.py.
         self.parts: DocumentTerms | None = None
         #: Whether other words are only counted, because C has indexed them.
         self.only_parts = False
@@ -43,36 +52,60 @@ class DocumentTerms:
         self.position += self._settings.between_texts
 
     def read(self, text: bytes, field: Field) -> Steps:
-        """Add the next text of a field.  Only a long broken word takes several steps."""
-        segmenter = self._stemmer.segmenter
-        if not has_breaks(text):
-            self._add([b""] if not text and field.index_empty else segmented_words(text, segmenter), field)
+        """Add the next text of a field.  Only a long word with many parts takes several steps."""
+        stemmer = self._stemmer
+        if not has_parts(text):
+            self._add([b""] if not text and field.index_empty else segmented_words(text, stemmer.segmenter), field)
             return
-        at = 0
-        while at < len(text):
-            start, end = next_broken_word(text, at, segmenter is not None)
-            self._add(segmented_words(text[at:start], segmenter), field)
-            word = text[start:end]
-            whole = segmented_words(word, segmenter)
-            known = set(whole)
-            done = 0
-            while done < len(word):
-                if done:
+        waiting: list[bytes] = []
+        for written in written_words(text):
+            if not written:
+                continue
+            if written.isalnum():
+                waiting.append(written.lower())
+                continue
+            if len(written) <= PART_BYTES_AT_ONCE:
+                reading = reading_of(written, stemmer)
+                whole = reading.whole
+                if not reading.is_whole or reading.accented:
+                    self._add(waiting, field)
+                    waiting = []
+                    self._add_parts(reading, set(whole), field)
+                    self.length_of_parts -= self._length_of(whole, field)
+            else:
+                self._add(waiting, field)
+                waiting = []
+                whole = segmented_words(written, stemmer.segmenter)
+                known = set(whole)
+                done = 0
+                while done < len(written):
+                    cut = end_of_parts(written, done + PART_BYTES_AT_ONCE)
+                    self._add_parts(Reading(written[done:cut], [], stemmer), known, field)
+                    done = cut
                     yield
-                cut = next_break(word, done + PART_BYTES_AT_ONCE)[1]
-                parts = segmented_words(with_blanks(word[done:cut]), segmenter)
-                self._add_parts([part for part in parts if part not in known], field)
-                done = cut
-            self._add(whole, field)
-            at = end
+                self.length_of_parts -= self._length_of(whole, field)
+            waiting += whole
+        self._add(waiting, field)
 
-    def _add_parts(self, words: list[bytes], field: Field) -> None:
-        if not words:
-            return
-        if self.parts is None:
-            self.parts = DocumentTerms(self._stopwords, self._definition, self._stemmer)
-        self.parts.position = self.position + 1
-        self.parts._add(words, field, distance=0)
+    def _length_of(self, words: list[bytes], field: Field) -> int:
+        return sum(word not in self._stopwords for word in words) * field.gain(is_stem=False)
+
+    def _add_parts(self, reading: Reading, known: set[bytes], field: Field) -> None:
+        """`known`: the words of the tokenizer, whose terms are among the others."""
+        parts = self.parts
+        if parts is None:
+            parts = self.parts = DocumentTerms(self._stopwords, self._definition, self._stemmer)
+        parts.position = self.position + 1
+        self.length_of_parts += self._length_of(reading.words, field)
+        if not reading.is_whole:
+            parts._add([word for word in reading.words if word not in known], field, distance=0)
+        occurrence = parts.position * FIELD_PLACES + field.text_number
+        has_stems = not field.no_stem and self._stemmer.segmenter is None
+        for word, bare in reading.accented:
+            if word not in self._stopwords:
+                is_stemmed = has_stems and min(len(word), len(bare)) >= self._settings.min_stemmed
+                for term in bare_terms(word, bare, self._stemmer, is_stemmed):
+                    _note(parts.several, parts.once, term, occurrence)
 
     def _add(self, words: list[bytes], field: Field, distance: int = 1) -> None:
         """Add the next words, each `distance` positions after the last."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 _PRONOUNS: Final = (
@@ -12,8 +13,6 @@ _QUESTION_WORDS: Final = b"what which who whom whose when where why how whether"
 _AUXILIARIES: Final = (
     b"am were been being have has had having do does did doing can could may might must shall should would"
 )
-#: What an apostrophe leaves of words such as "doesn't" and "we've".
-_CONTRACTED: Final = b"s t d m ll re ve don doesn didn isn aren wasn weren hasn haven couldn shouldn wouldn"
 _DETERMINERS: Final = b"all any both each few more most other own same some"
 _PREPOSITIONS: Final = (
     b"about above after against before below between down during from off out over through under until up upon"
@@ -22,6 +21,11 @@ _CONJUNCTIONS_AND_ADVERBS: Final = b"because nor so than while again also furthe
 
 FUNCTION_WORDS: Final = frozenset(
     b" ".join(
-        [_PRONOUNS, _QUESTION_WORDS, _AUXILIARIES, _CONTRACTED, _DETERMINERS, _PREPOSITIONS, _CONJUNCTIONS_AND_ADVERBS]
+        [_PRONOUNS, _QUESTION_WORDS, _AUXILIARIES, _DETERMINERS, _PREPOSITIONS, _CONJUNCTIONS_AND_ADVERBS]
     ).split()
+)
+#: The words that an apostrophe makes of "doesn't" and "we've".  Elsewhere such letters name something, as in "Model S".
+contraction: Final = re.compile(
+    rb"\b[a-z]+n(?:'|\xe2\x80\x99)t\b|(?<=[\w\x80-\xff])(?:'|\xe2\x80\x99)(?:s|d|m|ll|re|ve)\b(?![\x80-\xdf])",
+    re.IGNORECASE,
 )

@@ -108,6 +108,9 @@ class Stemmer:
     """The stemmer of one language, with a cache."""
 
     def __init__(self, language: bytes) -> None:
+        self.language = language
+        #: The cache of word_parts.py.
+        self.readings: dict[bytes, object] = {}
         self._known: dict[bytes, bytes] = {}
         self._of_queries: dict[bytes, bytes] = {}
         self._library: Any = _library_for(language)
@@ -154,6 +157,8 @@ class Stemmer:
         """Empty the cache if it has more than `limit` words."""
         if len(self._known) > limit:
             self._known = {}
+        if len(self.readings) > limit:
+            self.readings = {}
 
 
 class PythonStemmer:

@@ -1,89 +1,219 @@
-"""Find the parts of words that have a line break, or punctuation beyond ASCII.
+"""Find the words of a text as people read them, for plain texts.
 
-Such a *break* separates words for people, but not for the tokenizer, which follows RediSearch.  So the parts of a
-broken word are indexed too, apart from the other terms.  Only plain texts look them up.
+The tokenizer follows RediSearch, which ends a word only at a blank or at ASCII punctuation.  For people a word also
+ends at a line break, and at any character whose general category in Unicode is no letter, number or mark.  Canonically
+equal forms are one word, and accents are often left out.  So these *parts* of the tokenizer's words are indexed too,
+and their forms without accents, apart from the other terms.  Only plain texts look them up.
 """
 
 from __future__ import annotations
 
 import re
+import unicodedata
 from typing import Final
 
-from miniredis.modules.search.analysis.chinese import PUNCTUATION
-from miniredis.modules.search.analysis.tokenizer import SEPARATORS
-
-#: Line breaks, blanks, punctuation and common signs; a hyphen stands for a range.
-_BREAKS: Final = (
-    "\n-\r\x85\xa0-\xa9\xab\xac\xae-\xb1\xb4\xb6-\xb8\xbb\xbf\xd7\xf7\u037e\u0387\u055d\u0589\u058a\u05be"
-    "\u060c\u061b\u061f\u066a-\u066d\u06d4\u0964\u0965\u0f0d\u104a\u104b\u1361-\u1368\u17d4\u17d5"
-    "\u2000-\u200b\u2010-\u2029\u202f-\u205f\u20a0-\u20bf\u2122\u2190-\u21ff\u2212\u2500-\u25ff\u2e00-\u2e2e"
-    "\u3000-\u3003\u3008-\u3011\u3014-\u301f\u30fb\ufe10-\ufe19\ufe30-\ufe6b"
-    "\uff01-\uff0f\uff1a-\uff20\uff3b-\uff3e\uff40\uff5b-\uff65"
+from miniredis.modules.search.analysis.tokenizer import (
+    CONTROL,
+    MAX_CACHED_WORD,
+    SEPARATORS,
+    STEM_MARK,
+    Stemmer,
+    lower_case,
+    segmented_words,
 )
-#: The soft hyphen, marks of direction, the word joiner and the byte order mark.  They are left out of a part.
-_INVISIBLE: Final = "\xad\u061c\u200e\u200f\u202a-\u202e\u2060\u2066-\u2069\ufeff"
-_BACKSLASH: Final = 92
+
+#: Begins the term of a word without its accents.  In that of a stem it follows `STEM_MARK`.
+BARE_MARK: Final = b"="
+#: The size at which a cache of words or of characters is emptied.
+MAX_KNOWN: Final = 10_000
+_BREAK: Final = "\n"
+_ZERO_WIDTH_SPACE: Final = "\u200b"
+#: The canonical combining classes of marks that belong to the spelling: vowel signs, nuktas, the voicing of kana and
+#: viramas.  The others are accents, or the optional points of Hebrew and Arabic.
+_SPELLING_CLASSES: Final = frozenset([0, *range(2, 10), *range(37, 200)])
+#: Letters such as "o with stroke" have no decomposition, so only their names tell the plain letter.
+_latin_name: Final = re.compile(r"LATIN SMALL (?:LETTER|LIGATURE) (?:DOTLESS )?([A-Z]|AE|OE)(?: WITH .*)?")
+#: A word of the tokenizer, with its escaped separators.
+written_word: Final = re.compile(rb"(?:[^\\%s]+|\\.|\\\Z)+" % re.escape(SEPARATORS), re.DOTALL)
+_escape: Final = re.compile(rb"\\(.?)", re.DOTALL)
+_BLANKING: Final = bytes([32 if code in SEPARATORS else code for code in range(256)])
+
+_roles: Final[dict[str, str]] = {}
+_bare_letters: Final[dict[str, str]] = {}
 
 
-def _characters(ranges: str) -> set[str]:
-    found: set[str] = set()
-    for first, last in re.findall("(.)(?:-(.))?", ranges, re.DOTALL):
-        found.update([chr(code) for code in range(ord(first), ord(last or first) + 1)])
+def has_parts(text: bytes) -> bool:
+    """Whether people may read other words in a text than the tokenizer."""
+    return not text.isascii() or 10 in text or 13 in text or 12 in text or 11 in text  # much faster than a pattern
+
+
+def written_words(text: bytes) -> list[bytes]:
+    """The words of the tokenizer as they are written.  Some may be empty."""
+    if b"\\" in text:
+        found: list[bytes] = written_word.findall(text)
+        return found
+    return text.translate(_BLANKING).split(b" ")
+
+
+def _role_of(character: str) -> str:
+    """The character itself if it is a part of a word, `_BREAK` if it ends one, and nothing if it is invisible."""
+    role = _roles.get(character)
+    if role is not None:
+        return role
+    category = unicodedata.category(character)
+    if character in "\n\v\f\r\x85" or character == _ZERO_WIDTH_SPACE:
+        role = _BREAK
+    elif category in ("Cc", "Cf", "Me") or "VARIATION SELECTOR" in unicodedata.name(character, ""):
+        role = ""
+    else:
+        # ASCII punctuation is in a word only if it was escaped.  A surrogate is a byte of a text that is not UTF-8.
+        role = character if category[0] in "LNM" or category == "Cs" or character.isascii() else _BREAK
+    if len(_roles) >= MAX_KNOWN:
+        _roles.clear()
+    _roles[character] = role
+    return role
+
+
+def _letters_of(text: bytes) -> str:
+    return text.decode("utf-8", "surrogateescape")
+
+
+def _bytes_of(letters: str) -> bytes:
+    return letters.encode("utf-8", "surrogateescape")
+
+
+def part_spans(written: bytes) -> list[tuple[int, int]]:
+    """The start and end of each part of a written word."""
+    found: list[tuple[int, int]] = []
+    start = end = at = 0
+    for character in _letters_of(written) + _BREAK:
+        role, size = _role_of(character), 1 if character.isascii() else len(_bytes_of(character))
+        if role == _BREAK:
+            if end > start:
+                found.append((start, end))
+            start = end = at + size
+        elif role:
+            end = at + size
+        elif end == start:
+            start = end = at + size
+        at += size
     return found
 
 
-def _any_of(characters: set[str]) -> re.Pattern[bytes]:
-    """A pattern for UTF-8.  Each alternative begins with a fixed byte, so that `re` skips other bytes quickly."""
-    endings: dict[bytes, bytes] = {}
-    single: list[bytes] = []
-    for character in sorted(characters):
-        code = character.encode()
-        if len(code) == 1:
-            single.append(code)
-        else:
-            endings[code[:-1]] = endings.get(code[:-1], b"") + code[-1:]
-    return re.compile(b"|".join(single + [b"%b[%b]" % (start, ends) for start, ends in endings.items()]))
+def end_of_parts(written: bytes, at: int) -> int:
+    """The first offset from `at` on at which a written word can be divided without changing its parts."""
+    while at < len(written):
+        size = 1 if written[at] < 0xC0 else 2 if written[at] < 0xE0 else 3 if written[at] < 0xF0 else 4
+        if _role_of(_letters_of(written[at : at + size])[0]) == _BREAK:
+            return at + size
+        at += 1
+    return len(written)
 
 
-_break: Final = _any_of(_characters(_BREAKS))
-_invisible: Final = _any_of(_characters(_INVISIBLE))
-_either: Final = _any_of(_characters(_BREAKS + _INVISIBLE))
-#: Without the punctuation at which Chinese is split anyway.
-_either_in_chinese: Final = _any_of(_characters(_BREAKS + _INVISIBLE) - _characters(PUNCTUATION))
-_separator: Final = re.compile(rb"[%b](?<!\\.)" % re.escape(SEPARATORS))
-_IS_SEPARATOR: Final = bytes([code in SEPARATORS for code in range(256)])
+def parts_of(written: bytes, language: bytes) -> list[bytes]:
+    """The words that people read in a written word: in lower case, and composed as in NFC."""
+    if b"\\" in written:
+        written = _escape.sub(rb"\1", written)
+    if written.isascii():
+        lines = written.replace(b"\v", b"\n").replace(b"\f", b"\n").lower().splitlines()
+        return [word for line in lines if (word := line.translate(None, CONTROL))]
+    found: list[bytes] = []
+    for part in "".join([_role_of(each) for each in _letters_of(written)]).split(_BREAK):
+        start = 0
+        while start < len(part) and unicodedata.combining(part[start]):  # it belongs to the sign before it
+            start += 1
+        letters = unicodedata.normalize("NFC", part[start:])
+        if language == b"turkish":
+            letters = letters.replace("I", "\u0131").replace("\u0130", "i")
+        if letters:
+            found.append(_bytes_of(unicodedata.normalize("NFC", _letters_of(lower_case(_bytes_of(letters))))))
+    return found
 
 
-def has_breaks(text: bytes) -> bool:
-    """Whether a text has a break or an invisible character."""
-    if text.isascii():
-        return 10 in text or 13 in text or 12 in text or 11 in text  # much faster than a pattern
-    return _either.search(text) is not None
+def is_only_symbols(written: bytes) -> bool:
+    """Whether a written word has a symbol such as an emoji, and no part."""
+    return not part_spans(written) and any(unicodedata.category(each) == "So" for each in _letters_of(written))
 
 
-def without_invisible(text: bytes) -> bytes:
-    """The text with a control character for each invisible one.  The tokenizer removes it, even after a backslash."""
-    return text if text.isascii() else _invisible.sub(b"\x7f", text)
+def without_accents(word: bytes) -> bytes:
+    """A part as people type it on a plain keyboard: also without ligatures, wide letters and the like."""
+    if word.isascii():
+        return word
+    return _bytes_of("".join([_bare_letter(each) for each in _letters_of(word)])) or word
 
 
-def with_blanks(text: bytes) -> bytes:
-    """A text whose words are the parts of this one.  A backslash before a break escapes only a control character."""
-    return without_invisible(_break.sub(b"\x7f ", text))
+def _bare_letter(character: str) -> str:
+    bare = _bare_letters.get(character)
+    if bare is None:
+        bare = ""
+        for each in unicodedata.normalize("NFKD", unicodedata.normalize("NFKD", character).casefold()):
+            if unicodedata.combining(each) in _SPELLING_CLASSES:
+                named = _latin_name.fullmatch(unicodedata.name(each, ""))
+                bare += each if named is None else named[1].lower()
+        if len(_bare_letters) >= MAX_KNOWN:
+            _bare_letters.clear()
+        bare = _bare_letters[character] = unicodedata.normalize("NFC", bare)
+    return bare
 
 
-def next_break(text: bytes, at: int) -> tuple[int, int]:
-    """The start and end of the first break from `at` on; without one both are the end of the text."""
-    found = _break.search(text, at)
-    return (len(text), len(text)) if found is None else found.span()
+def marked_as_bare(term: bytes) -> bytes:
+    """The term that words with accents have for this word or stem without them."""
+    return STEM_MARK + BARE_MARK + term[1:] if term.startswith(STEM_MARK) else BARE_MARK + term
 
 
-def next_broken_word(text: bytes, at: int, is_chinese: bool) -> tuple[int, int]:
-    """Like `next_break`, for a whole word with a break or an invisible character.  `at` must not be within a word."""
-    found = (_either_in_chinese if is_chinese else _either).search(text, at)
-    if found is None:
-        return len(text), len(text)
-    start, end = found.span()
-    while start > at and (not _IS_SEPARATOR[text[start - 1]] or (start > 1 and text[start - 2] == _BACKSLASH)):
-        start -= 1
-    following = _separator.search(text, end)
-    return start, len(text) if following is None else following.start()
+def bare_terms(word: bytes, bare: bytes, stemmer: Stemmer, has_stems: bool) -> list[bytes]:
+    """The terms by which a word is found without its accents.
+
+    A stemmer may treat both spellings differently, so there is the stem of each.  A plain text adds the frequencies
+    of a stem and of the word that equals it, so no such pair is among these terms and the word's own.
+    """
+    if not has_stems:
+        return [BARE_MARK + bare]
+    own = stemmer.marked_stem(word)
+    if own[1:] == bare:
+        return [BARE_MARK + BARE_MARK + bare]
+    terms = [BARE_MARK + bare]
+    for stem in (without_accents(stemmer.marked_stem(bare)), without_accents(own)):
+        if stem and stem != own and stem[1:] != bare and marked_as_bare(stem) not in terms:
+            terms.append(marked_as_bare(stem))
+    return terms
+
+
+class Reading:
+    """A written word, or a piece of a long one, as people read it.  `whole`: the words of the tokenizer."""
+
+    def __init__(self, written: bytes, whole: list[bytes], stemmer: Stemmer) -> None:
+        self.whole = whole
+        self.words = parts_of(written, stemmer.language)
+        segmenter = stemmer.segmenter
+        if segmenter is not None:
+            is_same = _ends_only_words(self.words, whole)
+            self.words = whole if is_same else [word for each in self.words for word in segmenter.words(each)]
+        #: The words with accents, each with its form without them.
+        self.accented = [(word, bare) for word in self.words if (bare := without_accents(word)) != word]
+        self.is_whole = self.words == whole
+
+
+def _ends_only_words(parts: list[bytes], words: list[bytes]) -> bool:
+    """Whether each part is a run of these words, which spares a second pass of the segmenter."""
+    at = 0
+    for part in parts:
+        start, size = at, 0
+        while size < len(part) and at < len(words):
+            size += len(words[at])
+            at += 1
+        if b"".join(words[start:at]) != part:
+            return False
+    return at == len(words)
+
+
+def reading_of(written: bytes, stemmer: Stemmer) -> Reading:
+    known = stemmer.readings.get(written)
+    if isinstance(known, Reading):
+        return known
+    reading = Reading(written, segmented_words(written, stemmer.segmenter), stemmer)
+    if len(written) <= MAX_CACHED_WORD and not written.isascii():
+        if len(stemmer.readings) >= MAX_KNOWN:
+            stemmer.readings = {}
+        stemmer.readings[written] = reading
+    return reading

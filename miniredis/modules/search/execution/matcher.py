@@ -299,7 +299,8 @@ def matcher_of(
     if has_scores:
         for term_set in planning.term_sets:
             term_set.skip_collecting()
-    norms = documents.max_frequencies if scorer is Scorer.TFIDF else documents.lengths
+    lengths = documents.plain_lengths if similarity.is_plain else documents.lengths
+    norms = documents.max_frequencies if scorer is Scorer.TFIDF else lengths
     average = similarity.average_length
     in_c = new_matcher(plan, formula, average, documents.alive, documents.scores, norms, documents.limits)
     # TF-IDF is divided by the distance between the words, which only the iterators know.

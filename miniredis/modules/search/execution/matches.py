@@ -58,8 +58,12 @@ class Matches:
             self._planner = CountedPlanner(index, options, clock_ns)
         #: The filter of a KNN query.
         self._allowing: DocIterator | None = None
-        average = index.documents.total_length / max(index.documents.size(), 1)
+        special = special_nodes(tree)
+        self.plain_texts = [node for node in special if isinstance(node, PlainText)]
+        total_length = index.documents.total_plain_length if self.plain_texts else index.documents.total_length
+        average = total_length / max(index.documents.size(), 1)
         self._similarity = similarity_for(options.scorer, average or 1.0, options.payload, options.tanh_factor)
+        self._similarity.is_plain = len(self.plain_texts) > 0
         self.options = options
         self._tree = tree
         self._document: Document | None = None
@@ -75,10 +79,8 @@ class Matches:
         self.is_over = False
         self._index = index
         self._iterator: DocIterator = DocIterator(0.0)
-        special = special_nodes(tree)
         self._scans = scans_of(special, index, options)
         self._searches = searches_of(special, index)
-        self.plain_texts = [node for node in special if isinstance(node, PlainText)]
         self._budget = self._planner.budget
         #: The vector search of a KNN query.
         self._search: VectorSearch | None = None

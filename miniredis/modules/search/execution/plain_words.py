@@ -13,9 +13,11 @@ import math
 from typing import Final
 
 from miniredis.modules.search.analysis.tokenizer import STEM_MARK
+from miniredis.modules.search.analysis.word_parts import BARE_MARK, marked_as_bare
 from miniredis.modules.search.base.ast import ALL_FIELDS, Forms, Node
 from miniredis.modules.search.base.long_work import Steps, run_to_end
-from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, Budget
+from miniredis.modules.search.execution.combined_iterators import UnionIterator
+from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, Budget, DocIterator
 from miniredis.modules.search.execution.matcher import matcher_of
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.scoring import Scorer, Similarity
@@ -27,6 +29,8 @@ from miniredis.modules.search.index.search_index import SearchIndex
 WORDS_AT_ONCE: Final = 20
 #: Documents that are counted in one step without C.
 DOCUMENTS_AT_ONCE: Final = 300
+#: The share of a word's weight for its very spelling, where documents also have it with other accents.
+SPELLING_SHARE: Final = 0.1
 #: The scorers for which repeated words weigh more.
 BM25_SCORERS: Final = (Scorer.BM25_STANDARD, Scorer.BM25_NORM, Scorer.BM25_TANH)
 _WITHOUT_SCORES: Final = Similarity(Scorer.DOCSCORE, 1.0)
@@ -41,6 +45,7 @@ class PlainWords:
         self._budget = budget
         self._documents = index.documents.size()
         self._sources = [index.terms, index.parts] if index.parts.size() else [index.terms]
+        self._has_accents = len(index.parts.vocabulary.beginning(BARE_MARK, 1)) > 0
         fields = index.definition.text_fields
         self._every_field: int = (1 << len(fields)) - 1
         gains = [field.gain(is_stem=False) for field in fields]
@@ -48,23 +53,62 @@ class PlainWords:
         self._gains: list[int] = [] if index.definition.no_frequencies or max(gains, default=1) == 1 else gains
         #: By the id() of the node.
         self._counts: dict[int, FormCount] = {}
+        #: By the id() of a node: the terms that share its weight.
+        self._shares: dict[int, list[Forms]] = {}
 
     def count(self, nodes: list[Node]) -> Steps:
         """Count the occurrences of some words."""
         changes = self._index.documents.changes
-        for at, node in enumerate(nodes, 1):
-            assert isinstance(node, Forms)
-            key = self._key(node)
-            count = self._index.form_counts.get(key, changes)
-            if count is None:
-                count = FormCount()
-                word = self._forms(node)
-                if word is not None:
-                    yield from self._count_word(word, count)
-                    self._index.form_counts.put(key, changes, count)
-            self._counts[id(node)] = count
+        for at, whole in enumerate(nodes, 1):
+            assert isinstance(whole, Forms)
+            shares = self._share_out(whole) if self._has_accents or whole.bare is not None else [whole]
+            for node in shares:
+                key = self._key(node)
+                count = self._index.form_counts.get(key, changes)
+                if count is None:
+                    count = FormCount()
+                    word = self._forms(node)
+                    if word is not None:
+                        yield from self._count_word(word, count)
+                        self._index.form_counts.put(key, changes, count)
+                self._counts[id(node)] = count
+            self._shares[id(whole)] = shares
             if at % WORDS_AT_ONCE == 0:
                 yield
+
+    def _share_out(self, word: Forms) -> list[Forms]:
+        """A word that documents have with other accents scores as up to three terms, each a subset of the next.
+
+        They are its spelling, its forms, and its forms with any accents.  So the closest match ranks first.
+        """
+        bare = word.bare or word
+        loose = Forms(word.text)
+        for term, mask in bare.disjoint.items():
+            loose.add_disjoint(term, mask)
+            loose.add_disjoint(marked_as_bare(term), mask)
+        for term, mask in bare.overlapping.items():
+            loose.add_overlapping(term, mask)
+            loose.add_overlapping(marked_as_bare(term), mask)
+        loose.add_overlapping(BARE_MARK + BARE_MARK + bare.text, word.mask)
+        own = {**word.disjoint, **word.overlapping}
+        if not any(term not in own and self._is_present(term) for term in [*loose.disjoint, *loose.overlapping]):
+            return [word]
+        forms = Forms(word.text)
+        forms.disjoint, forms.overlapping = word.disjoint, word.overlapping
+        for term, mask in own.items():
+            loose.add_overlapping(term, mask)
+        loose.weight = word.weight * word.share_of_others
+        forms.weight = word.weight - loose.weight
+        if not any(term != word.text and self._is_present(term) for term in own):
+            return [forms, loose]
+        spelling = Forms(word.text)
+        spelling.add_disjoint(word.text, word.mask)
+        spelling.weight = word.weight * SPELLING_SHARE
+        forms.weight -= spelling.weight
+        return [spelling, forms, loose]
+
+    def _is_present(self, term: bytes) -> bool:
+        return any(source.present(term) is not None for source in self._sources)
 
     def _key(self, node: Forms) -> bytes:
         """The terms and their fields.  No term has a line break."""
@@ -105,10 +149,21 @@ class PlainWords:
                 self._budget.left = WORK_AT_ONCE
             number = word.seek(number)
 
-    def iterator(self, node: Forms) -> FormsIterator | None:
+    def iterator(self, node: Forms) -> DocIterator | None:
         """None if no document has the word."""
-        if id(node) not in self._counts:
+        if id(node) not in self._shares:
             run_to_end(self.count([node]))
+        shares = self._shares[id(node)]
+        if len(shares) == 1:
+            return self._term(node)
+        found: list[DocIterator] = [term for each in shares if (term := self._term(each)) is not None]
+        if len(found) <= 1:
+            return found[0] if found else None
+        union = UnionIterator(found, 1.0, first_only=False)
+        union.has_word_distance = False
+        return union
+
+    def _term(self, node: Forms) -> FormsIterator | None:
         count = self._counts[id(node)]
         word = self._forms(node) if count.documents else None
         if word is None:

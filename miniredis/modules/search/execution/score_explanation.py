@@ -50,7 +50,7 @@ class ScoreTexts:
                 iterator.word_distance(),
             )
         elif isinstance(self._similarity, Bm25):
-            self._similarity.length = document.length
+            self._similarity.length = self._similarity.length_of(document)
             words = iterator.score(self._similarity)
             text = b"Final BM25 : words BM25 %.2f * document score %.2f" % (words, document.score)
             if isinstance(self._similarity, ScaledBm25):

@@ -87,6 +87,11 @@ class Similarity:
         self.length: int = 0
         #: Whether a union scores its best child instead of the sum.
         self.union_takes_max = False
+        #: Whether the query has a plain text, for which the parts of words count in a length.
+        self.is_plain = False
+
+    def length_of(self, document: Document) -> int:
+        return document.plain_length if self.is_plain else document.length
 
     def idf(self, documents: int, with_word: int) -> float:
         """The inverse document frequency of a word that `with_word` of all documents have."""
@@ -113,7 +118,7 @@ class TfIdf(Similarity):
     """
 
     def norm(self, document: Document) -> int:
-        return document.max_frequency if self.scorer is Scorer.TFIDF else document.length
+        return document.max_frequency if self.scorer is Scorer.TFIDF else self.length_of(document)
 
     def document(self, document: Document, query: Scorable, too_low: float) -> float:
         norm = self.norm(document)
@@ -143,7 +148,7 @@ class Bm25(Similarity):
         return 0.0
 
     def document(self, document: Document, query: Scorable, too_low: float) -> float:
-        self.length = document.length
+        self.length = self.length_of(document)
         return document.score * query.score(self)
 
 

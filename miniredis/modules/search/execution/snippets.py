@@ -12,7 +12,7 @@ from typing import Final
 
 from miniredis.modules.search.analysis.chinese import Segmenter
 from miniredis.modules.search.analysis.tokenizer import CONTROL, SEPARATORS, lower_case
-from miniredis.modules.search.analysis.word_parts import has_breaks, next_break, without_invisible
+from miniredis.modules.search.analysis.word_parts import has_parts, part_spans, written_word
 
 #: Found words with this many others in between are in different fragments.
 FAR: Final = 8
@@ -21,8 +21,6 @@ WORD_LETTERS: Final = 6
 CHINESE_STOPS: Final = ("\u3001".encode(), "\u3002".encode(), "\uff0c".encode())
 STOP_BYTES: Final = 3
 _blanks: Final = re.compile(rb"\s+")
-#: A word with its escaped separators.
-_word: Final = re.compile(rb"(?:[^\\%s]+|\\.|\\\Z)+" % re.escape(SEPARATORS), re.DOTALL)
 
 
 class FoundWord:
@@ -50,9 +48,9 @@ class Fragment:
 def _spans(text: bytes, segmenter: Segmenter | None) -> list[tuple[int, int]]:
     """The start and end of each word."""
     if segmenter is None:
-        return [place.span() for place in _word.finditer(text)]
+        return [place.span() for place in written_word.finditer(text)]
     found: list[tuple[int, int]] = []
-    for place in _word.finditer(text):
+    for place in written_word.finditer(text):
         end = place.start()
         for word in segmenter.words(place[0]):
             start = text.index(word, end)
@@ -64,20 +62,15 @@ def _spans(text: bytes, segmenter: Segmenter | None) -> list[tuple[int, int]]:
 def _with_parts(
     text: bytes, spans: list[tuple[int, int]], term_of: Callable[[bytes], bytes | None]
 ) -> list[tuple[int, int]]:
-    """Replace each broken word by its parts, if the query has found one of them."""
+    """Replace each word by its parts, if the query has found one of them."""
     found: list[tuple[int, int]] = []
     for start, end in spans:
         word = text[start:end]
-        parts: list[tuple[int, int]] = []
-        is_found = False
-        at = 0 if has_breaks(word) else len(word)
-        while at < len(word):
-            stop, following = next_break(word, at)
-            if stop > at:
-                parts.append((start + at, start + stop))
-                is_found = is_found or term_of(_as_indexed(without_invisible(word[at:stop]))) is not None
-            at = following
-        found += parts if is_found else [(start, end)]
+        parts = part_spans(word) if has_parts(word) else []
+        if any(term_of(word[first:last]) is not None for first, last in parts):
+            found += [(start + first, start + last) for first, last in parts]
+        else:
+            found.append((start, end))
     return found
 
 
@@ -90,13 +83,17 @@ def fragments_of(
     term_of: Callable[[bytes], bytes | None],
     stopwords: frozenset[bytes],
     segmenter: Segmenter | None,
-    finds_parts: bool,
+    term_of_part: Callable[[bytes], bytes | None] | None,
 ) -> list[Fragment]:
-    """The fragments of a text.  `term_of` returns the query term that a word matches, or None."""
+    """The fragments of a text.  `term_of` returns the query term that a word matches, or None.
+
+    `term_of_part` does so for a part of a word as it is written; it is None unless the query has a plain text.
+    """
     spans = _spans(text, segmenter)
-    has_parts = finds_parts and has_breaks(text)
-    if has_parts:
-        spans = _with_parts(text, spans, term_of)
+    if not has_parts(text):
+        term_of_part = None
+    if term_of_part is not None:
+        spans = _with_parts(text, spans, term_of_part)
     found: list[Fragment] = []
     between = 0
     # Most words of a long text occur often: examine each once.
@@ -109,11 +106,14 @@ def fragments_of(
         if written in terms:
             term = terms[written]
         else:
-            word = _as_indexed(without_invisible(written) if has_parts else written)
+            word = _as_indexed(written)
             if word in stopwords:
                 ignored.add(written)
                 continue
-            term = terms[written] = term_of(word)
+            term = term_of(word)
+            if term is None and term_of_part is not None:
+                term = term_of_part(written)
+            terms[written] = term
         if term is None:
             between += 1
             continue

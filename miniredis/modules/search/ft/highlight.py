@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
+from miniredis.modules.search.analysis.word_parts import bare_terms, parts_of, without_accents
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.execution.snippets import Marks, Summary, fragments_of, highlighted, summarized
@@ -19,6 +20,17 @@ class _Finder:
         self._definition = definition
         self._stemmer = stemmer
         self._has_phonetic = any(field.phonetic for field in definition.text_fields)
+
+    def term_of_part(self, written: bytes) -> bytes | None:
+        for word in parts_of(written, self._stemmer.language)[:1]:
+            term, bare = self.term_of(word), without_accents(word)
+            if term is not None or bare == word:
+                return term
+            for has_stems in (False, True):
+                for term in bare_terms(word, bare, self._stemmer, has_stems):
+                    if term in self._terms:
+                        return term
+        return None
 
     def term_of(self, word: bytes) -> bytes | None:
         terms = self._terms
@@ -110,9 +122,10 @@ class Highlight:
     ) -> None:
         """Highlight and summarize the fields of one document, which matched these terms.
 
-        `finds_parts`: whether the query also finds the parts of broken words.
+        `finds_parts`: whether the query also finds the parts of words.
         """
         finder = _Finder(terms, definition, stemmer)
+        of_part = finder.term_of_part if finds_parts else None
         for name, text in list(fields.items()):
             is_marked = self.marks is not None and (self._marked is None or name in self._marked)
             is_short = self.summary is not None and (self._summarized is None or name in self._summarized)
@@ -120,7 +133,7 @@ class Highlight:
                 continue
             field = definition.field(name)
             is_text = field is not None and field.kind is FieldType.TEXT
-            fragments = fragments_of(text, finder.term_of, stopwords, stemmer.segmenter, finds_parts) if is_text else []
+            fragments = fragments_of(text, finder.term_of, stopwords, stemmer.segmenter, of_part) if is_text else []
             marks = self.marks if is_marked else None
             if is_short:
                 assert self.summary is not None

@@ -33,6 +33,8 @@ class Page:
     def __init__(self) -> None:
         self.scores = _ONES
         self.lengths = _ZEROS
+        #: The lengths for plain texts, which count the parts of words.  It is the array `lengths` while they are equal.
+        self.plain_lengths = _ZEROS
         self.max_frequencies = _ZEROS
         self.sizes = array("I", [0]) * PAGE
         self.records = array("I", [0]) * PAGE
@@ -45,21 +47,23 @@ class Page:
 
     def dump(self) -> list[bytes]:
         """The columns; those that the page does not have are empty."""
-        columns = [self.scores, self.lengths, self.max_frequencies, *self.sort_numbers]
+        plain_lengths = None if self.plain_lengths is self.lengths else self.plain_lengths
+        columns = [self.scores, self.lengths, plain_lengths, self.max_frequencies, *self.sort_numbers]
         optional = [b"" if each is None or each is _ONES or each is _ZEROS else each.tobytes() for each in columns]
         return [self.sizes.tobytes(), self.records.tobytes(), self.digests.tobytes(), *optional]
 
     def load(self, columns: list[bytes]) -> None:
         """Take the columns of `dump`.  Raises ValueError."""
-        sizes, records, digests, scores, lengths, max_frequencies = columns[:6]
+        sizes, records, digests, scores, lengths, plain_lengths, max_frequencies = columns[:7]
         self.sizes = items_of("I", sizes, PAGE)
         self.records = items_of("I", records, PAGE)
         self.digests = items_of("Q", digests, PAGE)
         self.scores = items_of("d", scores, PAGE) if scores else _ONES
         self.lengths = items_of("d", lengths, PAGE) if lengths else _ZEROS
+        self.plain_lengths = items_of("d", plain_lengths, PAGE) if plain_lengths else self.lengths
         self.max_frequencies = items_of("d", max_frequencies, PAGE) if max_frequencies else _ZEROS
-        self.sort_numbers = [items_of("d", column, PAGE) if column else None for column in columns[6:]]
-        if not math.isfinite(sum(self.lengths, 0.0) + sum(self.max_frequencies, 0.0)):
+        self.sort_numbers = [items_of("d", column, PAGE) if column else None for column in columns[7:]]
+        if not math.isfinite(sum(self.lengths, 0.0) + sum(self.plain_lengths, 0.0) + sum(self.max_frequencies, 0.0)):
             raise ValueError("a document has no valid length")
 
 
@@ -88,6 +92,10 @@ class Document:
     def length(self) -> int:
         """The number of words, each counted with the weight of its field."""
         return int(self.page.lengths[self.number % PAGE])
+
+    @property
+    def plain_length(self) -> int:
+        return int(self.page.plain_lengths[self.number % PAGE])
 
     @property
     def max_frequency(self) -> int:
@@ -126,6 +134,7 @@ class Draft:
         self.score = score
         self.payload = payload
         self.length: int = 0
+        self.length_of_parts: int = 0
         self.max_frequency: int = 0
         #: The bytes that the index needs for it, without terms and vectors.
         self.size: int = 0
@@ -160,6 +169,7 @@ class DocTable:
         #: The columns of each page, for C.
         self.scores: list[array[float]] = []
         self.lengths: list[array[float]] = []
+        self.plain_lengths: list[array[float]] = []
         self.max_frequencies: list[array[float]] = []
         #: The same by the number of a SORTABLE field that has had numbers; None or not a number where there is none.
         self.sort_columns: dict[int, list[array[float] | None]] = {}
@@ -170,13 +180,14 @@ class DocTable:
         self._living: list[int] = []
         #: The number of pages that have their own lists and columns.
         self._open_pages: int = 0
-        #: By document number: the `living_mark` of a document that exists, or else 0.
+        #: By document number: the `living_mark` of the lower of its lengths if a document exists, or else 0.
         self.alive = bytearray(PAGE)
         self.last_number: int = 0
         #: The same without a document that is reserved, but not shown yet.
         self.last_shown: int = 0
         #: The sum of all document lengths.
         self.total_length: int = 0
+        self.total_plain_length: int = 0
         #: The sums of their sizes and records.
         self.total_size: int = 0
         self.total_records: int = 0
@@ -207,7 +218,8 @@ class DocTable:
         by_key, living = self._by_key, self._living
         yield from [by_key, living]
         for page in range(len(self._pages)):
-            lists = [self._pages, self.scores, self.lengths, self.max_frequencies, *self.sort_columns.values()]
+            lengths = [self.lengths, self.plain_lengths]
+            lists = [self._pages, self.scores, *lengths, self.max_frequencies, *self.sort_columns.values()]
             places: list[tuple[object, int]] = [(each, page) for each in lists]
             yield tuple([*places, (self, 0)] if page == len(self._pages) - 1 else places)
 
@@ -242,6 +254,7 @@ class DocTable:
     def _append_columns(self, page: Page) -> None:
         self.scores.append(page.scores)
         self.lengths.append(page.lengths)
+        self.plain_lengths.append(page.plain_lengths)
         self.limits.append(1.0)
         self.max_frequencies.append(page.max_frequencies)
         for columns in self.sort_columns.values():
@@ -282,11 +295,12 @@ class DocTable:
                 raise ValueError("two documents have one key")
             self.last_number = self.last_shown = number
             slots[number % PAGE] = document
-            length = document.length
-            self.alive[number] = living_mark(length)
+            length, plain_length = document.length, document.plain_length
+            self.alive[number] = living_mark(min(length, plain_length))
             if page.scores is not _ONES:
                 self._widen_limit(document.score)
             self.total_length += length
+            self.total_plain_length += plain_length
             self.total_size += page.sizes[number % PAGE]
             self.total_records += page.records[number % PAGE]
         self._living[-1] = len(documents)
@@ -306,7 +320,7 @@ class DocTable:
         self._name(document)
         self._pages[-1][number % PAGE] = document
         self._living[-1] += 1
-        self.alive[number] = living_mark(draft.length)
+        self.alive[number] = living_mark(draft.length + min(draft.length_of_parts, 0))
         self.changes += 1
         self._fill_columns(draft, document.page, number % PAGE)
         if draft.payload is not None:
@@ -324,7 +338,14 @@ class DocTable:
         if draft.length:
             if page.lengths is _ZEROS:
                 page.lengths = self.lengths[-1] = _ZEROS[:]
+                if page.plain_lengths is _ZEROS:
+                    page.plain_lengths = self.plain_lengths[-1] = page.lengths
             page.lengths[place] = float(draft.length)
+        plain_length = draft.length + draft.length_of_parts
+        if draft.length_of_parts and page.plain_lengths is page.lengths:
+            page.plain_lengths = self.plain_lengths[-1] = page.lengths[:]
+        if page.plain_lengths is not page.lengths:
+            page.plain_lengths[place] = float(plain_length)
         if draft.max_frequency:
             if page.max_frequencies is _ZEROS:
                 page.max_frequencies = self.max_frequencies[-1] = _ZEROS[:]
@@ -336,6 +357,7 @@ class DocTable:
         self.total_size += size
         self.total_records += draft.records
         self.total_length += int(float(draft.length))  # as `remove` will read it
+        self.total_plain_length += int(float(plain_length))
 
     def _widen_limit(self, score: float) -> None:
         """Let the limit of the last page include a score."""
@@ -402,6 +424,7 @@ class DocTable:
         self.alive[number] = 0
         self.changes += 1
         self.total_length -= document.length
+        self.total_plain_length -= document.plain_length
         self.total_size -= document.page.sizes[number % PAGE]
         self.total_records -= document.page.records[number % PAGE]
         if document.page.payloads:
@@ -413,7 +436,7 @@ class DocTable:
     def _close_page(self, page: int) -> None:
         self._pages[page] = _EMPTY_PAGE
         self.scores[page] = _ONES
-        self.lengths[page] = self.max_frequencies[page] = _ZEROS
+        self.lengths[page] = self.plain_lengths[page] = self.max_frequencies[page] = _ZEROS
         for columns in self.sort_columns.values():
             columns[page] = None
         self._open_pages -= 1

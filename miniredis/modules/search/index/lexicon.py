@@ -16,7 +16,7 @@ from miniredis.native import from_native
 
 #: The field of the terms of all texts.
 TEXTS: Final = -1
-#: The field of the parts of their broken words; see analysis/word_parts.py.
+#: The field of the parts of their words; see analysis/word_parts.py.
 PARTS: Final = -2
 #: The texts of one call of `add_texts` have fewer bytes.
 MAX_TEXT_BYTES: Final = 1 << 24
@@ -193,7 +193,7 @@ class NativeIndex:
         self.new_lexicon: Callable[[], Lexicon] = from_native("postings", "new_lexicon", new_lexicon_in_python)
         #: Does the work of `DocumentTerms` and `SearchIndex.add_terms` for texts without synonyms, sounds or Chinese.
         #: Returns the IDs, the number of terms, the length, the highest frequency, the sum of `stored_bytes`, and
-        #: whether a text may have broken words, whose parts it does not add.
+        #: whether a text may have parts of words, which it does not add.
         self.add_texts: Callable[..., tuple[bytes, int, int, int, int, bool]] | None = from_native(
             "postings", "add_texts", None
         )

@@ -77,6 +77,7 @@ def put_in_steps(
         yield
     draft = index.begin(key, values, prepared, score, payload)
     draft.length = terms.length
+    draft.length_of_parts = terms.length_of_parts
     draft.digest = digest
     for _ in _add_terms(index, terms, draft, are_parts=False):
         yield

@@ -9,7 +9,7 @@ from miniredis.datatypes.discarded import DISCARDED, LARGE
 from miniredis.datatypes.vectors.vector_bytes import Blob
 from miniredis.modules.search.analysis.document_terms import FIELD_PLACES, DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS, Stemmer, folded, lower_case, stemmer_for
-from miniredis.modules.search.analysis.word_parts import has_breaks
+from miniredis.modules.search.analysis.word_parts import has_parts
 from miniredis.modules.search.base.long_work import run_to_end
 from miniredis.modules.search.base.object_sizes import (
     CORNER_BYTES,
@@ -333,7 +333,7 @@ class SearchIndex:
         if add_texts is None or texts is None:
             self._add_any_text(draft, values, stemmer, only_parts=False)
             return
-        ids, count, draft.length, draft.max_frequency, detail_bytes, may_have_breaks = add_texts(
+        ids, count, draft.length, draft.max_frequency, detail_bytes, may_have_parts = add_texts(
             self._lexicon,
             draft.document.number,
             texts,
@@ -346,7 +346,7 @@ class SearchIndex:
         )
         _count_postings(draft, ids, count)
         draft.size += detail_bytes
-        if may_have_breaks and any(has_breaks(text[0]) for text in texts):
+        if may_have_parts and any(has_parts(text[0]) for text in texts):
             self._add_any_text(draft, values, stemmer, only_parts=True)
 
     def _add_any_text(self, draft: Draft, values: list[Value], stemmer: Stemmer, only_parts: bool) -> None:
@@ -364,7 +364,8 @@ class SearchIndex:
         if not only_parts:
             self.add_terms(draft, terms.once, terms.several, are_parts=False)
             draft.length = terms.length
-        if terms.parts is not None:
+        draft.length_of_parts = terms.length_of_parts
+        if terms.parts is not None and terms.parts.once:
             self.add_terms(draft, terms.parts.once, terms.parts.several, are_parts=True)
 
     def add_terms(self, draft: Draft, once: dict[bytes, int], several: dict[bytes, list[int]], are_parts: bool) -> None:

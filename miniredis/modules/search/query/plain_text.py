@@ -5,12 +5,19 @@ All words with one stem become one `Forms` node.  Its weight is the number of th
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
-from miniredis.modules.search.analysis.function_words import FUNCTION_WORDS
+from miniredis.modules.search.analysis.function_words import FUNCTION_WORDS, contraction
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import STEM_MARK, SYNONYM_MARK, segmented_words, stemmer_for
-from miniredis.modules.search.analysis.word_parts import has_breaks, with_blanks
+from miniredis.modules.search.analysis.word_parts import (
+    has_parts,
+    is_only_symbols,
+    reading_of,
+    without_accents,
+    written_words,
+)
 from miniredis.modules.search.base.ast import Forms, PlainText
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps
@@ -22,6 +29,11 @@ from miniredis.modules.search.query.expansion import EVERY_KIND, SOUNDS, STEMS, 
 WORDS_AT_ONCE: Final = 100
 #: What a function word counts.  Questions have many of them and documents few, so their IDF overrates them.
 FUNCTION_WORD_WEIGHT: Final = 0.1
+#: What a form with other accents counts, in a text that has accents and in one that was typed without any.
+OTHER_ACCENTS_SHARE: Final = 0.3
+ANY_ACCENTS_SHARE: Final = 0.85
+#: An abbreviation such as "U.S.", which documents also write without the stops.
+_dotted: Final = re.compile(rb"(?<![\w.])[A-Za-z](?:\.[A-Za-z]\b)+")
 #: The value of `expander` with which words have no other forms.
 NO_KIND: Final = b"NONE"
 
@@ -51,6 +63,7 @@ class PlainAnalysis:
                 self._phonetic |= node.mask & 1 << field.text_number
         self._has_stems = expander in (EVERY_KIND, STEMS) and self._stemmed != 0
         self._by_stem: dict[bytes, Forms] = {}
+        self._has_accents = False
 
     def run(self) -> Steps:
         """Raises an error reply."""
@@ -60,33 +73,66 @@ class PlainAnalysis:
         at = 0
         while at < len(text):
             end = end_of_chunk(text, at, self._language)
-            for count, word in enumerate(self._words(text[at:end]), 1):
-                self._add_word(word)
+            for count, (word, weight) in enumerate(self._weighted_words(text[at:end]), 1):
+                self._add_word(word, weight)
                 if count % WORDS_AT_ONCE == 0:
                     yield
             at = end
             yield
+        for forms in self._by_stem.values():
+            forms.share_of_others = OTHER_ACCENTS_SHARE if self._has_accents else ANY_ACCENTS_SHARE
+
+    def _weighted_words(self, text: bytes) -> list[tuple[bytes, float]]:
+        joined = [each.replace(b".", b"").lower() for each in _dotted.findall(text)] if b"." in text else []
+        if not self._has_function_words:
+            return [(word, 1.0) for word in self._words(text) + joined]
+        contracted: list[bytes] = []
+        if b"'" in text or not text.isascii():
+            contracted = self._words(b" ".join(contraction.findall(text)))
+            text = contraction.sub(b" ", text)
+        words = self._words(text)
+        # Capitals make an abbreviation of "US" or "WHO", and a number of the "I" in "World War I".
+        is_mixed = not text.isupper() or len(words) == 1
+        capitals = {each.lower() for each in written_words(text) if each.isupper()} if is_mixed else set()
+        found: list[tuple[bytes, float]] = []
+        follows_topic = False
+        for word in words:
+            is_name = word in capitals and (word != b"i" or follows_topic)
+            is_topic = is_name or word not in FUNCTION_WORDS
+            found.append((word, 1.0 if is_topic else FUNCTION_WORD_WEIGHT))
+            follows_topic = is_topic and word not in self._stopwords
+        return found + [(word, FUNCTION_WORD_WEIGHT) for word in contracted] + [(word, 1.0) for word in joined]
 
     def _words(self, text: bytes) -> list[bytes]:
-        segmenter = self._stemmer.segmenter
-        if not has_breaks(text):
-            return segmented_words(text, segmenter)
-        parts = segmented_words(with_blanks(text), segmenter)
-        if segmenter is None:
-            return parts
-        # A line of Chinese may end within a word.
-        known = set(parts)
-        return parts + [word for word in segmented_words(text, segmenter) if word not in known]
+        stemmer = self._stemmer
+        if not has_parts(text):
+            return segmented_words(text, stemmer.segmenter)
+        found: list[bytes] = []
+        for written in written_words(text):
+            if written.isalnum():
+                found.append(written.lower())
+                continue
+            reading = reading_of(written, stemmer)
+            found += reading.words
+            # A line of Chinese may end within a word.
+            if not reading.is_whole and (stemmer.segmenter is not None or is_only_symbols(written)):
+                known = set(reading.words)
+                found += [word for word in reading.whole if word not in known]
+        return found
 
-    def _add_word(self, word: bytes) -> None:
+    def _add_word(self, word: bytes, weight: float) -> None:
         segmenter = self._stemmer.segmenter
         simplified = word if segmenter is None else segmenter.simplified(word)
         if word in self._stopwords or simplified in self._stopwords:
             return
         mask = self._node.mask
-        weight = FUNCTION_WORD_WEIGHT if self._has_function_words and word in FUNCTION_WORDS else 1.0
         forms = self._with_stem(word, weight) if segmenter is None else self._alone(simplified, weight, mask)
         forms.add_overlapping(word, mask)
+        bare = without_accents(word)
+        self._has_accents = self._has_accents or bare != word
+        # The Turkish stemmer adds accents.
+        if bare != word or (self._language == b"turkish" and self._has_stems):
+            self._add_bare(forms, word, bare)
         synonyms = self._definition.synonyms
         if self._has_synonyms and synonyms:
             for group in synonyms.get(word) or synonyms.get(simplified, []):
@@ -107,12 +153,29 @@ class PlainAnalysis:
             return self._alone(word, weight, mask)
         stem = self._stemmer.query_stem(word)
         forms = self._counted(stem, word, weight)
+        self._add_stem(forms, word, stem)
+        return forms
+
+    def _add_stem(self, forms: Forms, word: bytes, stem: bytes) -> None:
         # A document has the marked stem for each form, except for a short one and for the stem itself.
         if word == stem or len(word) < self._definition.analysis.min_stemmed:
-            forms.add_disjoint(word, mask)
+            forms.add_disjoint(word, self._node.mask)
         forms.add_disjoint(stem, self._stemmed)
         forms.add_disjoint(STEM_MARK + stem, self._stemmed)
-        return forms
+
+    def _add_bare(self, forms: Forms, word: bytes, bare: bytes) -> None:
+        others = forms.bare
+        if others is None:
+            others = forms.bare = Forms(bare)
+        if self._has_stems and self._stemmer.segmenter is None:
+            if not others.disjoint:
+                self._add_stem(others, bare, without_accents(self._stemmer.query_stem(bare)))
+            for stem in (without_accents(self._stemmer.query_stem(word)), self._stemmer.query_stem(bare)):
+                others.add_overlapping(stem, self._stemmed)
+                others.add_overlapping(STEM_MARK + stem, self._stemmed)
+            others.add_overlapping(bare, self._node.mask)
+        else:
+            others.add_disjoint(bare, self._node.mask)
 
     def _alone(self, term: bytes, weight: float, mask: int) -> Forms:
         forms = self._counted(term, term, weight)

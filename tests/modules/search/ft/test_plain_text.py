@@ -286,9 +286,91 @@ def test_a_word_is_found_beside_a_line_break_or_any_punctuation(language: str, d
 
 @pytest.mark.parametrize("weight", [1, 5])
 def test_a_part_of_a_word_ranks_like_a_word(weight: int) -> None:
-    texts = ("runs x", "runs\n x", "y\nruns x", "«run» x", "runs run", "runs\nruns x", "run «running»")
+    texts = ("runs x", "runs\n x", "y\nruns", "«run» x", "runs run", "runs\nruns", "run «running»")
     found = scores(indexed(f"SCHEMA t TEXT WEIGHT {weight}", *texts), "run")
     assert found["0"] == found["1"] == found["2"] == found["3"] < found["4"] == found["5"] == found["6"]
+
+
+@pytest.mark.parametrize(
+    ("language", "one", "other"),
+    [
+        ("english", "Café", "cafe"),
+        ("english", "résumés", "resume"),
+        ("english", "Việt", "viet"),
+        ("english", "Đà", "da"),
+        ("english", "Łódź", "lodz"),
+        ("english", "\ufb01nal", "final"),
+        ("english", "cafe\u0301", "CAFE"),
+        ("french", "côté", "côte"),
+        ("french", "Œuvres", "oeuvre"),
+        ("german", "schön", "schon"),
+        ("german", "Straße", "STRASSE"),
+        ("spanish", "papá", "papa"),
+        ("turkish", "İlaçlar", "ilac"),
+        ("turkish", "I\u015f\u0131k", "isik"),
+        ("greek", "οδός", "ΟΔΟΣ"),
+        ("russian", "ёлка", "елка"),
+        ("arabic", "كِتَاب", "كتاب"),
+        ("chinese", "咖啡café", "cafe"),
+    ],
+)
+@pytest.mark.parametrize("options", ["", "NOSTEM"])
+def test_accents_may_be_left_out_and_the_exact_spelling_ranks_first(language, one, other, options) -> None:
+    if options and one.endswith(("s", "lar")):
+        other = {"résumés": "resumes", "Œuvres": "oeuvres", "İlaçlar": "ilaclar"}[one]
+    client = indexed(f"LANGUAGE {language} SCHEMA t TEXT {options}", one, other, "x")
+    for text, order in ((one, ["0", "1"]), (other, ["1", "0"])):
+        found = scores(client, f"{text} q1 q2 q3 q4 q5")
+        assert list(found) == order and len(set(found.values())) == 2, text
+        assert client.call(*command("FT.SEARCH i", PLAIN, text, "HIGHLIGHT")).count(b"<b>") >= 2, text
+
+
+@pytest.mark.parametrize(("one", "other"), [("कम", "काम"), ("かき", "がき"), ("ไม", "ไม่"), ("가", "각")])
+def test_a_mark_that_is_part_of_the_spelling_is_no_accent(one: str, other: str) -> None:
+    assert list(scores(indexed("SCHEMA t TEXT", one, other), one)) == ["0"]
+
+
+@pytest.mark.parametrize(
+    ("language", "forms"),
+    [
+        ("english", ["Việt", "Vie\u0323\u0302t", "VIE\u0302\u0323T"]),
+        ("english", ["한글", "\u1112\u1161\u11ab\u1100\u1173\u11af"]),
+        ("english", ["pizza", "pizza🍕", "👍🏽pizza\u2764\ufe0f", "\u2211pizza\u2264", "pizza 🍕"]),
+        ("turkish", ["İstanbul", "istanbul", "I\u0307STANBUL"]),
+        ("turkish", ["I\u015eIK", "\u0131\u015f\u0131k"]),
+    ],
+)
+def test_forms_of_one_word_score_the_same(language: str, forms: list[str]) -> None:
+    client = indexed(f"LANGUAGE {language} SCHEMA t TEXT", *forms, "x y")
+    for text in forms[:4]:
+        found = scores(client, text)
+        assert (len(found), len(set(found.values()))) == (len(forms), 1), text
+
+
+def test_an_emoji_alone_finds_itself() -> None:
+    assert list(scores(indexed("SCHEMA t TEXT", "good 🍕", "good \u2014"), "🍕 \u2014")) == ["0"]
+
+
+@pytest.mark.parametrize(
+    ("text", "word", "counts"),
+    [
+        *[(text, text.split()[-1], True) for text in ("vitamin D", "model s", "size M", "War I", "in the US", "Don")],
+        ("the U.S. army", "us", True),
+        *[(text, "t", False) for text in ("it doesn't", "won\u2019t")],
+        *[("the lamp's", "s", False), ("can I", "i", False), ("TELL US", "us", False), ("I don't", "don", False)],
+    ],
+)
+def test_a_letter_or_an_abbreviation_is_a_word(text: str, word: str, counts: bool) -> None:
+    client = indexed("SCHEMA t TEXT", word, "lamps2")
+    assert (scores(client, text)["0"] >= scores(client, "lamps2")["1"]) == counts
+
+
+@pytest.mark.parametrize("count", [20, 5000])
+def test_words_on_separate_lines_count_in_the_length(count: int) -> None:
+    words = ["saffron", *(f"item{number}" for number in range(count))]
+    client = indexed("SCHEMA t TEXT", " ".join(words), "\n".join(words), "saffron rice")
+    found = scores(client, "saffron")
+    assert found["0"] == found["1"] < found["2"]
 
 
 def test_only_a_plain_text_sees_the_parts_of_words() -> None:

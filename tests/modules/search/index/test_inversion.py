@@ -8,7 +8,7 @@ from types import ModuleType
 import pytest
 
 from compiler.fixtures import build_native_fixture
-from miniredis.modules.search.analysis.word_parts import has_breaks
+from miniredis.modules.search.analysis.word_parts import has_parts
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.search_index import SearchIndex
 from modules.inverted_index import content, index_in
@@ -62,8 +62,8 @@ def test_c_notices_every_break(native: ModuleType) -> None:
         return native.add_texts(native.new_lexicon(), 1, texts, frozenset(), 0, bytes, 4, True, len)[-1]
 
     characters = [chr(code).encode(errors="ignore") for code in range(1 << 16)]
-    assert [each for each in characters if has_breaks(each) and not is_noticed(each)] == []
-    assert not is_noticed("Plain words,\tслова".encode())
+    assert [each for each in characters if has_parts(each) and not is_noticed(each)] == []
+    assert not is_noticed(b"Plain words,\tand more")
 
 
 def test_wrong_texts_and_stems_are_refused(native: ModuleType) -> None:

@@ -32,7 +32,7 @@ from miniredis.persistence.persistence import Persistence
 MIN_DOCUMENTS: Final = 256
 LENGTH_BYTES: Final = 8
 #: The release that last changed the records, or what is indexed for a document.  Files of another one are not used.
-INDEXING_VERSION: Final = "0.8.0"
+INDEXING_VERSION: Final = "0.9.0"
 #: The release that last changed how Chinese text is indexed.  It is separate, so that saved indexes that cannot have
 #: Chinese documents stay valid.
 CHINESE_INDEXING_VERSION: Final = "0.6.0"
