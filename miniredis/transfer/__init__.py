@@ -11,6 +11,7 @@ only look: they settle the types of the columns, the keys and the schema, and st
     keys, schema, indexes                         the key of a record; a derived schema; the existing ones
     schema_file  the guesses of a dry run in a file, and back
     hash_types   the types of exported hashes, whose values are all texts
+    same_index   what an import of an export needs for the same index
     storing      writes the records, through `database`
     piped        the console's import, which reaches its server through pipes
 

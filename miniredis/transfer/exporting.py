@@ -5,20 +5,22 @@ from __future__ import annotations
 import argparse
 import codecs
 import os
+import shutil
 import sys
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
+from functools import partial
 from itertools import chain, groupby, islice
 from operator import itemgetter
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import IO, Any, Final
 
 from miniredis.operating_system import replace_file
 from miniredis.transfer import database as databases
 from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.files import COMPRESSIONS, ending_of, is_other_ending, prefix_of
-from miniredis.transfer.hash_types import MissedTypes
 from miniredis.transfer.indexes import VECTOR_CODES, dotted, indexes_at, unpacked
 from miniredis.transfer.records import AS_MEMBER, BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN, Record, parse_json, paths_of
 from miniredis.transfer.report import (
@@ -30,6 +32,7 @@ from miniredis.transfer.report import (
     run_program,
     shown,
 )
+from miniredis.transfer.same_index import SameIndex
 from miniredis.transfer.sorting import Spool, in_natural_order
 from miniredis.transfer.writers import JsonWriter, Page, ParquetWriter, SheetWriter, TableWriter, Writer
 
@@ -93,18 +96,28 @@ def _run(options: argparse.Namespace) -> int:
         writer.is_plain = options.like == "0.3"
         with databases.connect(options.database, only_reads=True) as database, progress("Reading") as bar:
             export = Export(database, prefix.encode())
-            missed = MissedTypes([] if is_like(options.like, "0.7") else export.fields)
+            same = SameIndex(export.indexes, prefix)
             for page in export.pages():
-                missed.add(page.fields)
+                same.add(page.fields)
                 writer.add(page)
                 bar.update(len(page.names))
         if not writer.count and not (writer.is_plain and export.left_out.total()):
             cause = f"no hash or JSON document under {shown(prefix)} can be written:"
             nothing = f"no key begins with {shown(prefix)}; name another beginning with --prefix"
             raise TransferError("\n".join([cause, *export.left_out.lines()]) if export.left_out.total() else nothing)
-        if types := missed.types():
-            writer.keep_types(types)
-        _write_file(options.file, writer, codecs.BOM_UTF8 if options.excel and not is_binary else b"")
+        mark = codecs.BOM_UTF8 if options.excel and not is_binary else b""
+        if not export.indexes or is_like(options.like, "0.7"):
+            _write_file(options.file, writer.write, mark)
+        else:
+            with TemporaryDirectory() as temporary:
+                _write_file(trial := os.path.join(temporary, f"trial.{form}"), writer.write, b"")
+                needs = same.needs(trial)
+                has_changed = writer.keep_needs(needs.types, needs.is_json)
+                with open(trial, "rb") as written:
+                    _write_file(
+                        options.file, writer.write if has_changed else partial(shutil.copyfileobj, written), mark
+                    )
+            writer.notes += same.notes()
     lines = [f"Wrote {counted(writer.count, 'record')}.", *writer.notes]
     for name in export.vectors_written:
         lines.append(f"The vectors in {shown(name)} are lists of numbers: create the index before they are imported.")
@@ -118,7 +131,7 @@ def _run(options: argparse.Namespace) -> int:
     return min(export.left_out.total(), 1)
 
 
-def _write_file(path: str, writer: Writer, mark: bytes) -> None:
+def _write_file(path: str, write: Callable[[IO[bytes]], object], mark: bytes) -> None:
     """The file appears only when it is complete."""
     part = f"{path}.{os.getpid()}.part"
     try:
@@ -127,7 +140,7 @@ def _write_file(path: str, writer: Writer, mark: bytes) -> None:
             if compression := COMPRESSIONS.get(Path(path).suffix.lower()):
                 data = stack.enter_context(compression.open(data, "wb"))
             data.write(mark)
-            writer.write(data)
+            write(data)
             data.flush()
         if path != "-":
             replace_file(part, path)
@@ -146,6 +159,8 @@ class Export:
         self.languages = sorted({each.language for each in indexes if database.number == 0} - {"english"})
         #: The fields of the indexes on its hashes.
         self.fields = [field for index in indexes if not index.is_json for field in index.fields]
+        #: The indexes that have its records.
+        self.indexes = [each for each in indexes if database.number == 0 and each.documents]
         #: The type of each field that an index reads as a vector.
         self._vectors = {
             dotted(each.place): each.vector_type

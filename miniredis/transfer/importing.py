@@ -26,6 +26,7 @@ from miniredis.transfer.indexes import Field, Index, dotted, indexes_at, read_in
 from miniredis.transfer.keys import (
     REMEDY,
     as_record,
+    contradiction,
     highest_number,
     id_columns,
     is_among,
@@ -76,6 +77,21 @@ Connect = Callable[[str], AbstractContextManager[Database]]
 
 
 def main(words: Sequence[str], connect: Connect = databases.connect) -> int:
+    parser = _parser()
+    options = parser.parse_intermixed_args(words)
+    return run_program(parser, lambda: _run(options, connect))
+
+
+def derived_index(file: str, *words: str) -> tuple[list[Field], bool]:
+    """The fields that --index would create for a file, and whether for JSON documents.  Raises TransferError."""
+    options, notes = _parser().parse_intermixed_args([file, "--index", *words]), Notes(lambda text: None)
+    with ExitStack() as stack:
+        work = Import(open_source(options, notes, stack), None, options.prefix, options, notes, str, SchemaFile())
+        work.plan()
+        return work.derived_index()
+
+
+def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="miniredis import",
         description="Store the rows of a CSV, xlsx or Parquet file, or the objects of a JSON Lines or JSON file.",
@@ -122,8 +138,7 @@ def main(words: Sequence[str], connect: Connect = databases.connect) -> int:
     add("--keep-rows", action="store_true", help="also store sums, notes, and rows with too few or too many cells")
     add("--sheet", metavar="NAME", help="the sheet of a workbook (default: the first with a table)")
     add("--records", metavar="NAME", help="the array with the records in a JSON object; . for the object itself")
-    options = parser.parse_intermixed_args(words)
-    return run_program(parser, lambda: _run(options, connect))
+    return parser
 
 
 def _encoding(name: str) -> str:
@@ -333,6 +348,8 @@ class Import:
             raise TransferError(
                 "--update needs IDs: name their column with --key, or add --row-keys if no row has moved"
             )
+        if self._options.update and self._database and self._key_column not in (None, KEY_COLUMN):
+            self._prove_keys(self._database, str(self._key_column))
         if needs_schema:
             schema = self._examine()
             if derives:
@@ -348,6 +365,9 @@ class Import:
         self._next_number = self._first_number
         if self._key_column is None and self._first_number == 1 and (self._options.replace or self._options.update):
             self._tell_later_keys()
+
+    def derived_index(self) -> tuple[list[Field], bool]:
+        return self._derived, self._shaper.is_json
 
     def _numbered(self, number: int) -> str:
         return shown(b"%b%d" % (self._prefix, number))
@@ -375,6 +395,15 @@ class Import:
                 self._notes.add(earlier_way("the keys are not MongoDB's IDs"))
         if self._key_column != KEY_COLUMN:
             self._repeated_prefix = 0
+
+    def _prove_keys(self, database: Database, column: str) -> None:
+        batches = self._source.batches(Findings(), self._shaper.is_json, column)
+        ids = ([*zip(ids, (value_of(each, column) for each in records), strict=True)] for (_, records), ids in batches)
+        if found := contradiction(database, self._prefix, column, ids):
+            raise TransferError(
+                f"--update: {found}, so the stored keys do not come from that column, and nothing was changed."
+                f"  To update by it, import the whole table with --key {shlex.quote(column)} and another --prefix"
+            )
 
     def _unique_id_column(self) -> str | None:
         """A column with a gap or a repetition is passed over, unless the keys would be taken for its values."""
@@ -508,6 +537,7 @@ class Import:
         options = self._options
         existing = Existing.UPDATED if options.update else Existing.REPLACED if options.replace else Existing.STAYS
         self._store = Store(database, self._repeated, existing, is_dry=options.dry_run)
+        self._store.key_column = self._key_column
         if self._derived:
             self._create_index()
         elif self._is_searchable:

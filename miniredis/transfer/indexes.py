@@ -9,7 +9,7 @@ import shlex
 import struct
 import time
 from array import array
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from miniredis.transfer.database import Database, ErrorReply
@@ -28,6 +28,10 @@ EXAMPLE_LETTERS: Final = 30
 POLL_S: Final = 0.05
 MAX_STALL_S: Final = 30
 
+_FIELD_FLAGS: Final = ("NOSTEM", "CASESENSITIVE", "INDEXEMPTY", "INDEXMISSING", "NOINDEX")
+#: The entries of a definition in FT.INFO that FT.CREATE takes under the same name.
+_INDEX_SETTINGS: Final = (b"filter", b"language_field", b"score_field", b"payload_field")
+
 #: The names that lead to a value; None stands for the elements of a list.
 Place = tuple[str | None, ...]
 
@@ -45,6 +49,8 @@ class Field:
     dimensions: int = 0
     vector_type: str = "FLOAT32"
     separator: str = ","
+    #: Those that change what a query finds, and that an import never gives.
+    options: tuple[str, ...] = ()
 
     def values_in(self, record: Record) -> list[Any]:
         values: list[Any] = [record]
@@ -174,6 +180,12 @@ class Index:
     #: Whether it is still reading the keys that existed before it, and the share that it has read.
     is_scanning: bool
     scanned: float
+    #: As `Field.options`.
+    options: tuple[str, ...] = ()
+    #: Whether `fields` lacks some, whose paths have filters, slices or a descent.
+    has_other_paths: bool = False
+    #: The words of FT.CREATE.  FT.INFO does not tell PHONETIC.
+    creation: tuple[str, ...] = ()
 
     def covers(self, prefix: bytes) -> bool:
         return any(map(prefix.startswith, self.prefixes))
@@ -205,18 +217,55 @@ def read_index(database: Database, name: bytes) -> Index | None:
     info = pairs(reply)
     definition = pairs(info[b"index_definition"])
     is_json = definition[b"key_type"] == b"JSON"
-    fields = []
-    for about in map(pairs, info[b"attributes"]):
-        texts = {key.decode(): value.decode("utf-8", "replace") for key, value in about.items() if type(value) is bytes}
-        place = _place_of(texts["identifier"]) if is_json else (texts["identifier"],)
+    fields, schema = [], []
+    for described in info[b"attributes"]:
+        words = [_text(each) for each in described]
+        about = pairs(words)
+        flags = tuple(each for each in words[6:] if each in _FIELD_FLAGS)
+        schema += _field_words(about, flags, is_sortable="SORTABLE" in words[6:])
+        place = _place_of(about["identifier"]) if is_json else (about["identifier"],)
         if place is not None:
-            vector = int(about.get(b"dim", 0)), texts.get("data_type", "FLOAT32")
-            fields.append(Field(place, texts["attribute"], texts["type"], *vector, texts.get("SEPARATOR") or ","))
+            vector = int(about.get("dim", 0)), about.get("data_type", "FLOAT32")
+            metric = [each for each in [about.get("distance_metric", "COSINE")] if each != "COSINE"]
+            separator = about.get("SEPARATOR") or ","
+            own = ["SEPARATOR"] * bool(is_json and about.get("SEPARATOR"))
+            options = (*flags, *metric, *own)
+            fields.append(Field(place, about["attribute"], about["type"], *vector, separator, options))
+    settings = [word for each in _INDEX_SETTINGS if each in definition for word in (each.upper(), definition[each])]
+    if (stopwords := info.get(b"stopwords_list")) is not None:
+        settings += [b"STOPWORDS", len(stopwords), *stopwords]
     last_error = pairs(info.get(b"Index Errors", [])).get(b"last indexing error", b"")
     counts = int(info[b"num_docs"]), int(info[b"hash_indexing_failures"])
     language = definition.get(b"default_language", b"english").decode("utf-8", "replace")
     scan = bool(float(info.get(b"indexing", 0))), float(info.get(b"percent_indexed", 1))
-    return Index(name, is_json, definition[b"prefixes"] or [b""], fields, *counts, last_error, language, *scan)
+    prefixes = definition[b"prefixes"] or [b""]
+    head = [b"FT.CREATE", name, b"ON", definition[b"key_type"], b"PREFIX", len(prefixes), *prefixes]
+    head += [b"LANGUAGE", language] * (language != "english")
+    creation = tuple(map(_text, [*head, *settings, b"SCHEMA", *schema]))
+    lacks_fields = len(fields) < len(info[b"attributes"])
+    index = Index(name, is_json, prefixes, fields, *counts, last_error, language, *scan)
+    return replace(index, options=tuple(map(_text, settings[:1])), has_other_paths=lacks_fields, creation=creation)
+
+
+def _text(word: object) -> str:
+    return word.decode("utf-8", "replace") if isinstance(word, bytes) else str(word)
+
+
+def _field_words(about: dict[str, str], flags: tuple[str, ...], is_sortable: bool) -> list[str]:
+    """`about` is from FT.INFO."""
+    words = [about["identifier"], *["AS", about["attribute"]] * (about["attribute"] != about["identifier"])]
+    words.append(about["type"])
+    if about["type"] == "VECTOR":
+        words += [about.get("algorithm", "HNSW"), "6", "TYPE", about.get("data_type", "FLOAT32")]
+        words += ["DIM", about.get("dim", "0"), "DISTANCE_METRIC", about.get("distance_metric", "COSINE")]
+    if about.get("WEIGHT", "1") != "1":
+        words += ["WEIGHT", about["WEIGHT"]]
+    if about.get("SEPARATOR"):
+        words += ["SEPARATOR", about["SEPARATOR"]]
+    if "coord_system" in about:
+        words.append(about["coord_system"])
+    last = [each for each in flags if each == "NOINDEX"]
+    return [*words, *(each for each in flags if each not in last), *["SORTABLE"] * is_sortable, *last]
 
 
 def scanned_index(database: Database, name: bytes) -> Index | None:

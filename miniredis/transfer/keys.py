@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from itertools import islice, pairwise
 from typing import Final
 
@@ -84,6 +85,46 @@ def stored_id_columns(database: Database, prefix: bytes) -> set[str]:
                 columns = id_columns([*record, "_id.$oid"]) if found is None else found
                 found = {each for each in columns if str(value_of(record, each)) == name}
     return found or set()
+
+
+def other_id(stored: Record, column: str, *ids: object) -> str | None:
+    """The stored value of the ID column if it is none of these, "" if it is one, and None if the record has none."""
+    value = value_of(stored, column)
+    if value is None:
+        value = next((each for name, each in stored.items() if name.lower() == column.lower()), None)
+    if value is None or value == "":
+        return None
+    for each in ids:
+        with suppress(ValueError, TypeError):  # a JSON document keeps a number, not its digits
+            if not isinstance(value, str) and float(value) == float(str(each)):
+                return ""
+    return "" if str(value) in map(str, ids) else str(value)
+
+
+def contradiction(database: Database, prefix: bytes, column: str, ids: Iterable[list[tuple[str, object]]]) -> str:
+    """Words for a stored record whose key does not come from this column; empty if none is known.
+
+    `ids` are batches of the file's IDs, each with its converted value.  If none of their keys confirms the column, the
+    first stored keys must: else the update would add a second record for each ID.
+    """
+    is_confirmed = False
+    for batch in ids:
+        keys = [prefix + name.encode("utf-8", "surrogatepass") for name, _ in batch]
+        for key, given, stored in zip(keys, batch, stored_records(database, keys), strict=True):
+            other = other_id(stored, column, *given, key.decode("utf-8", "replace")) if given[0] else None
+            if other:
+                return f"{shown(key)} has {shown(other)} in {shown(column)}"
+            is_confirmed = is_confirmed or other is not None
+    found = ""
+    with suppress(TransferError):  # an update needs no right to SCAN
+        keys = [] if is_confirmed else [*islice(database.keys(prefix), BATCH_RECORDS)]
+        for key, stored in zip(keys, stored_records(database, keys), strict=True):
+            whole = key.decode("utf-8", "replace")
+            other = other_id(stored, column, whole, key[len(prefix) :].decode("utf-8", "replace"))
+            if other == "":
+                return ""
+            found = found or (f"{shown(key)} has {shown(other)} in {shown(column)}" if other else "")
+    return found
 
 
 def is_among(stored: Record, records: list[Record]) -> bool:

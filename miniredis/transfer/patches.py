@@ -12,7 +12,7 @@ from typing import Any
 from miniredis.transfer.columns import TRUTHS
 from miniredis.transfer.database import Database
 from miniredis.transfer.indexes import Field, dotted
-from miniredis.transfer.records import Record, holder_of, is_too_deep, parse_json, steps_to
+from miniredis.transfer.records import Number, Record, holder_of, is_too_deep, parse_json, steps_to
 
 Path = tuple[str, ...]
 
@@ -43,6 +43,9 @@ class Patcher:
             value = row.get(name)
             if member not in holder:
                 path = self._indexed_path(name, stored) or path
+                field = self._fields.get(name)
+                if field and field.place == (*path, None) and cells[name] and name not in self._fixed:
+                    value = _like([Number(0)] if field.type == "NUMERIC" else [], value, str(cells[name]))
             elif cells[name] and name not in self._fixed:
                 typed = _like(holder[member], value, str(cells[name]))
                 field = self._fields.get(name)
@@ -94,4 +97,8 @@ def _like(old: object, value: object, cell: str) -> object:
         parsed = parse_json(cell)
         if type(parsed) is type(old) and not is_too_deep(parsed, cell):
             return parsed
+    if isinstance(old, list) and not any(isinstance(each, dict | list) for each in old):
+        # As in a hash, commas separate the elements, unless these have commas themselves.
+        parts = [cell] if any("," in str(each) for each in old) else filter(None, map(str.strip, cell.split(",")))
+        return [_like(old[0], part, part) if old else part for part in parts]
     return value

@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from miniredis.transfer.database import Command, Database, ErrorReply
 from miniredis.transfer.indexes import Field, dotted, is_vector, packed
-from miniredis.transfer.keys import as_record
+from miniredis.transfer.keys import as_record, other_id
 from miniredis.transfer.records import (
     AS_MEMBER,
     KEY_COLUMN,
@@ -22,6 +22,7 @@ from miniredis.transfer.records import (
     steps_to,
     to_json,
     to_text,
+    value_of,
 )
 from miniredis.transfer.report import Findings, Notes, shown
 
@@ -134,7 +135,9 @@ class Store:
         self._is_dry = is_dry
         self.existing = existing
         self._repeated = repeated
-        self._written: set[bytes] = set()
+        self.key_column: str | None = None
+        #: The latest record of each repeated key; without its values unless the next one will replace it.
+        self._written: dict[bytes, Record] = {}
         #: `changed` counts the records whose keys existed.
         self.hashes = self.documents = self.changed = 0
         self.first_key: bytes | None = None
@@ -148,9 +151,12 @@ class Store:
         existing = self._database.existing([write.key for write in writes]) if self._database else set()
         stored = self._stored([each for each in writes if each.key in existing and self.existing is not Existing.STAYS])
         accepted: list[tuple[Write, bool]] = []
+        before: list[_Stored | None] = []
         for write in writes:
             exists = write.key in existing or write.key in self._written
-            if exists and self.existing is Existing.STAYS:
+            if write.key in self._written and self.existing is Existing.UPDATED:
+                self.skipped.add("an earlier record has the key", f"line {write.line}")
+            elif exists and self.existing is Existing.STAYS:
                 reason = "an earlier record has the key" if write.key in self._written else "the key exists"
                 self.skipped.add(f"{reason}; --replace replaces it", f"line {write.line}")
             elif self.existing is Existing.UPDATED and write.key in stored and stored[write.key].is_other_type:
@@ -158,12 +164,16 @@ class Store:
                 self.skipped.add(f"the key holds no {wanted}; --as chooses what is stored", f"line {write.line}")
             else:
                 accepted.append((write, exists))
+                if write.key in self._written:
+                    before.append(_Stored.of_record(self._written[write.key]))
+                else:
+                    before.append(stored.get(write.key))
                 if write.key in self._repeated:
-                    self._written.add(write.key)
+                    self._written[write.key] = write.record if self.existing is Existing.REPLACED else {}
         replies: list[Any] = [None] * len(accepted)
         if self._database is not None and not self._is_dry:
             replies = (_update if self.existing is Existing.UPDATED else _run)(self._database, accepted)
-        for (write, exists), reply in zip(accepted, replies, strict=True):
+        for (write, exists), old, reply in zip(accepted, before, replies, strict=True):
             if isinstance(reply, ErrorReply):
                 self.skipped.add(f"the server replied {reply[:200]!r}", f"line {write.line}")
                 continue
@@ -173,10 +183,10 @@ class Store:
             self.first_key = self.first_key or write.key
             if write.flaw:
                 self.not_indexed.add(write.flaw, f"line {write.line}")
-            if write.key in stored:
+            if old is not None:
                 if self.existing is Existing.UPDATED and write.is_hash:
-                    self.passing_failures += stored[write.key].fails_before_removal(write, fields)
-                for what in stored.pop(write.key).dropped_by(write, self.existing):
+                    self.passing_failures += old.fails_before_removal(write, fields)
+                for what in old.dropped_by(write, self.existing, self.key_column):
                     self.dropped.add(what, shown(write.key))
 
     def _stored(self, writes: list[Write]) -> dict[bytes, _Stored]:
@@ -201,6 +211,13 @@ class _Stored:
         if isinstance(value, bytes):
             self.is_other_type = not value.startswith(b"{")
 
+    @staticmethod
+    def of_record(record: Record) -> _Stored:
+        """What an earlier record of the file has stored."""
+        stored = _Stored(is_hash=True, type_=None, value=None, ttl_ms=None)
+        stored._record = record
+        return stored
+
     def fails_before_removal(self, write: Write, fields: Sequence[Field]) -> bool:
         """Whether an index refuses the hash when it has its new values, and still has the emptied fields."""
         removed = {name: self._record[name] for name in write.emptied if name in self._record}
@@ -216,7 +233,7 @@ class _Stored:
             patch = patch[step]
         return False
 
-    def dropped_by(self, write: Write, existing: Existing) -> list[str]:
+    def dropped_by(self, write: Write, existing: Existing, key_column: str | None) -> list[str]:
         kept, emptied = set(paths_of(write.record)), set(write.emptied)
         if not write.is_hash and existing is Existing.REPLACED:
             emptied -= kept  # the new document has the null
@@ -227,10 +244,16 @@ class _Stored:
         if existing is Existing.UPDATED:
             inside = (name for name in lost if name not in emptied and self._loses_object(name, write))
             dropped += [f"the member {shown(name)}, whose object the file replaces" for name in inside]
+            lists = (name for name in names if name in kept and isinstance(value_of(self._record, name), list))
+            single = (name for name in lists if not isinstance(value_of(write.record, name), list | None))
+            dropped += [f"the list {shown(name)}, for which the file has a single value" for name in single]
         else:
             flat = (name for name in names if name in write.record and name not in self._record)
             dropped += [f"the nesting of {shown(name)}; --update keeps it" for name in flat]
             dropped += [f"the {noun} {shown(name)}; --update keeps it" for name in lost if name not in emptied]
+            given = value_of(write.record, key_column) if key_column else None
+            if key_column and given is not None and other_id(self._record, key_column, given):
+                dropped.append(f"a record with another {shown(key_column)}")
             dropped += ["the expiry; --update keeps it"] * self._expires
             if self.is_other_type or self._is_unread:
                 dropped.append("a value of another type" if self.is_other_type else "a value that cannot be read")

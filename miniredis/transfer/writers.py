@@ -92,10 +92,12 @@ class Writer(ABC):
                     self._ids[column] = self._ids.get(column, 0) + (name == value_of(document, column))
         self._places.append(self._spool.write(self._kept(page)))
 
-    def keep_types(self, types: dict[str, Type]) -> None:
-        """`import --index` would guess other types for these fields of the hashes."""
-        options = " ".join(type_option(name, each.value) for name, each in types.items())
-        self.notes.append(f"To get the same index, import the file with {options}.")
+    def keep_needs(self, types: dict[str, Type], is_json: bool) -> bool:
+        """Pass on the options that `import --index` needs.  Returns whether that changes the file."""
+        options = [type_option(name, each.value) for name, each in types.items()] + ["--as json"] * is_json
+        if options:
+            self.notes.append(f"To get the same index, import the file with {' '.join(options)}.")
+        return False
 
     def _needs_keys(self) -> bool:
         """Whether `import` would give the records other keys without the column for them."""
@@ -133,11 +135,11 @@ class JsonWriter(Writer):
         self._types = ""
         self._has_place_for_types = True
 
-    def keep_types(self, types: dict[str, Type]) -> None:
-        if self._has_place_for_types and not self._has_documents:
-            self._types = f',"{TYPES_MEMBER}":{to_json({name: each.value for name, each in types.items()})}'
-        else:
-            super().keep_types(types)
+    def keep_needs(self, types: dict[str, Type], is_json: bool) -> bool:
+        if not types or not self._has_place_for_types or self._has_documents:
+            return super().keep_needs(types, is_json)
+        self._types = f',"{TYPES_MEMBER}":{to_json({name: each.value for name, each in types.items()})}'
+        return True
 
     def _kept(self, page: Page) -> Any:
         """The names, whether each record is a hash, and the members of each with a comma before every one."""

@@ -1,0 +1,111 @@
+"""Tells an export what an import of its file needs, so that each query finds the same keys as before.
+
+The export makes no guesses of its own.  It asks the import which index it would derive from the very file, and compares
+the two descriptions.  A type that differs has an option; for anything else, the index must be created first.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+from miniredis.transfer.columns import Type
+from miniredis.transfer.importing import derived_index
+from miniredis.transfer.indexes import Field, Index, dotted
+from miniredis.transfer.report import TransferError, shown
+
+_TYPES: Final = {"NUMERIC": Type.NUMBER, "TEXT": Type.TEXT, "TAG": Type.TAG, "GEO": Type.GEO}
+
+
+class Needs(NamedTuple):
+    """The options of `import --index`."""
+
+    types: dict[str, Type]
+    is_json: bool
+
+
+class SameIndex:
+    """Give it the fields of all hashes with `add`, then ask for the `needs` and the `notes` of a file."""
+
+    def __init__(self, indexes: list[Index], prefix: str) -> None:
+        self._indexes, self._prefix = indexes, prefix
+        self._separators: dict[str, str] = defaultdict(lambda: ",")
+        for each in (each for index in indexes for each in index.fields if each.type == "TAG"):
+            self._separators[dotted(each.place)] += each.separator
+        #: For each column of tags, those separators that its values have.
+        self._used: dict[str, set[str]] = defaultdict(set)
+        self._derived: list[Field] = []
+        self._is_json = False
+
+    def add(self, columns: Mapping[str, Sequence[Any]]) -> None:
+        for name in columns.keys() & self._separators.keys():
+            joined = "".join(each for each in columns[name] if isinstance(each, str))
+            self._used[name].update(each for each in self._separators[name] if each in joined)
+
+    def needs(self, file: str) -> Needs:
+        """Those for the first index; none if they would not help."""
+        index, needs = self._indexes[0], Needs({}, is_json=False)
+        if not self._derive(file, needs) or (index.is_json and not self._is_json):
+            needs = Needs({}, index.is_json)
+            if index.is_json:
+                self._derive(file, needs)
+        derived = {dotted(each.place): each for each in self._derived}
+        for wanted in index.fields:
+            name = dotted(wanted.place)
+            if wanted.type in _TYPES and name in derived and not self._splits_alike(wanted, derived[name]):
+                is_whole = wanted.type == "TAG" and wanted.separator != "," and "," in self._used[name]
+                needs.types[name] = Type.EXACT if is_whole and not index.is_json else _TYPES[wanted.type]
+        # A type that some value does not fit would stop the import.
+        if needs.types and not self._derive(file, needs):
+            fitting: dict[str, Type] = {
+                name: each for name, each in needs.types.items() if each not in (Type.NUMBER, Type.GEO)
+            }
+            needs = Needs(fitting, needs.is_json)
+            self._derive(file, needs)
+        return needs
+
+    def _derive(self, file: str, needs: Needs) -> bool:
+        words = [f"--type={name}={each.value}" for name, each in needs.types.items()] + ["--as=json"] * needs.is_json
+        try:
+            self._derived, self._is_json = derived_index(file, f"--prefix={self._prefix}", *words)
+        except TransferError:
+            self._derived = []
+            return False
+        return True
+
+    def _splits_alike(self, wanted: Field, derived: Field) -> bool:
+        if wanted.type != "TAG" or derived.type != "TAG":
+            return wanted.type == derived.type
+        used = self._used[dotted(wanted.place)]
+        return wanted.separator == derived.separator or not used & {wanted.separator, derived.separator}
+
+    def notes(self) -> list[str]:
+        """Call `needs` first."""
+        lines = []
+        for index in self._indexes:
+            if difference := self._difference(index):
+                command = " ".join(shlex.quote(word) if word.isprintable() else shown(word) for word in index.creation)
+                lines.append(f"An import cannot derive {difference}.  Create the index before it: {command}")
+        return lines
+
+    def _difference(self, index: Index) -> str:
+        """The first thing that a query may notice; empty if there is none."""
+        derived = {each.name: each for each in self._derived}
+        if index.is_json != self._is_json or index.options:
+            return index.options[0] if index.options else "an index for this kind of records"
+        if index.has_other_paths:
+            return "the paths of the index"
+        for wanted in index.fields:
+            other = derived.pop(wanted.name, None)
+            if other is None or dotted(other.place) != dotted(wanted.place) or other.type != wanted.type:
+                return f"the field {shown(wanted.name)}"
+            if not self._splits_alike(wanted, other):
+                return f"the SEPARATOR of {shown(wanted.name)}"
+            if wanted.options or (wanted.type == "VECTOR" and wanted.vector_type != other.vector_type):
+                return f"{[*wanted.options, wanted.vector_type][0]} of {shown(wanted.name)}"
+        # A query without a field searches all texts.
+        return next(
+            (f"that {shown(name)} is not searched" for name, each in derived.items() if each.type == "TEXT"), ""
+        )

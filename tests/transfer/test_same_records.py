@@ -1,0 +1,118 @@
+"""An update changes the record that it means, and an export with its advice gives an index that finds the same keys."""
+
+import json
+import re
+import shlex
+from random import Random
+
+import pytest
+
+from miniredis.transfer import importing
+
+PRODUCTS = "productID,name,price\n2,Tea,19\n3,Syrup,10\n5,Gumbo,21\n"
+
+
+@pytest.mark.parametrize("update", ["productID,price\n3,11\n", "PRODUCTID,price\n2,1\n", "productID,price\n5,22\n"])
+@pytest.mark.parametrize("form", ["hash", "json"])
+def test_an_update_stops_if_the_keys_are_not_from_its_column(desk, update, form):
+    desk.load(PRODUCTS, "--as", form)
+    before = desk.hashes() if form == "hash" else desk.documents()
+    assert desk.load(update, "--update", "--as", form, "--key", update.partition(",")[0]) == 2
+    assert re.search(r"'shop:\d' has '\d' in", desk.output)
+    assert (desk.hashes() if form == "hash" else desk.documents()) == before
+
+
+@pytest.mark.parametrize("stored", [{"name": "Tea"}, {"id": "7", "name": "Tea"}, {"id": "shop:7"}])
+def test_an_update_needs_no_id_in_the_record(desk, stored):
+    desk.client.hset("shop:7", mapping=stored)
+    assert desk.load("id,price\n7,1\n8,2\n", "--update") == 0
+
+
+def test_replace_names_the_record_of_another_id(desk):
+    desk.load(PRODUCTS)
+    desk.load(PRODUCTS, "--replace", "--key", "productID")
+    assert "2: a record with another 'productID'" in desk.output
+
+
+@pytest.mark.parametrize("dry", [[], ["--dry-run"]])
+def test_a_repeated_id_deletes_no_field_unreported(desk, dry):
+    table = "Handle,Title,Image\nshirt,Blue,front\nshirt,,back\n"
+    desk.load(table, "--key", "Handle")
+    assert desk.load(table, "--key", "Handle", "--update", *dry) == 1
+    assert "1: an earlier record has the key (line 3)" in desk.output
+    assert desk.hashes()["shop:shirt"]["Title"] == "Blue"
+    desk.client.flushall()
+    desk.load(table, "--key", "Handle", "--replace", *dry)
+    assert "1: the field 'Title', which is empty in the file" in desk.output
+
+
+def test_a_list_stays_a_list(desk):
+    records = [{"id": 1, "tags": ["new", "red"], "sizes": [1]}, {"id": 2, "tags": ["a, b"], "sizes": []}, {"id": 3}]
+    desk.load(json.dumps(records), "--index", name="shop.json")
+    assert (
+        desk.load('id,tags,sizes\n1,"sale, old",4\n2,"c, d",\n3,sale,"5,6"\n4,7,\n', "--update", "--decimal", "comma")
+        == 0
+    )
+    found = [(each.get("tags"), each.get("sizes")) for _, each in sorted(desk.documents().items())]
+    assert found == [(["sale", "old"], [4]), (["c, d"], None), (["sale"], [5, 6]), (["7"], None)]
+    desk.load('{"id": 1, "tags": "one"}', "--update", name="shop.jsonl")
+    assert "the list 'tags', for which the file has a single value" in desk.output
+
+
+#: The values of a column, its fields in an index, and conditions for it.
+COLUMNS = [
+    (["1.5", "8e-04", "0.25", "12"], ["NUMERIC", "NUMERIC SORTABLE", "TAG"], ["[1 2]", "{12}"]),
+    (["01234", "20095", "12"], ["TAG", "NUMERIC", "TEXT"], ["{01234}", "[1000 2000]", "20095"]),
+    (["red|blue", "green", "Blue|green"], ["TAG SEPARATOR |", "TAG", "TAG CASESENSITIVE", "TEXT"], ["{blue}", "red"]),
+    (["Paris, TX", "Rome", "a,b"], ["TAG", "TAG SEPARATOR ;", "TEXT"], ["{b}", "{Paris\\, TX}", "paris"]),
+    (["the running dogs bark at night", "a dog runs home alone"], ["TEXT", "TEXT NOSTEM", "TAG", ""], ["run", "the"]),
+    (["8.4,49.0", "13.4,52.5"], ["GEO", "TAG"], ["[8.4 49 5 km]", "{49\\.0}"]),
+]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("form", ["csv", "jsonl", "xlsx", "parquet"])
+@pytest.mark.parametrize("seed", range(12))
+def test_an_export_and_its_advice_find_the_same_keys(desk, form, seed):
+    random, client, is_json = Random(seed), desk.client, seed % 4 == 3
+    columns = {f"c{at}": each for at, each in enumerate(random.sample(COLUMNS, 2))}
+    fields = {name: random.choice(each[1]) for name, each in columns.items()}
+    names = {name: random.choice([name, name, name, name + "x"]) for name in columns}
+    schema = " ".join(f"{'$.' * is_json}{name} AS {names[name]} {kind}" for name, kind in fields.items() if kind)
+    options = f"ON {'JSON' if is_json else 'HASH'} PREFIX 1 shop: {random.choice([''] * 5 + ['STOPWORDS 0'])}"
+    client.execute_command(*f"FT.CREATE shop {options} SCHEMA {schema}".split())
+    for number in range(6):
+        record = {name: each[0][number % len(each[0])] for name, each in columns.items()}
+        if is_json:
+            numbers = {name: float(record[name]) for name in record if "NUMERIC" in fields[name]}
+            client.execute_command("JSON.SET", f"shop:{number + 1}", "$", json.dumps(record | numbers))
+        else:
+            client.hset(f"shop:{number + 1}", mapping=record)
+
+    def results():
+        queries = [f"@{names[name]}:{each}" for name in columns if fields[name] for each in columns[name][2]]
+        replies = {}
+        for query in [*queries, "dog"]:
+            with client.pipeline(transaction=False) as pipe:
+                pipe.execute_command("FT.SEARCH", "shop", query, "NOCONTENT", "DIALECT", 2)
+                (reply,) = pipe.execute(raise_on_error=False)
+            replies[query] = sorted(reply[1:]) if isinstance(reply, list) else []
+        return replies
+
+    before = results()
+    assert any(before.values())
+    desk.export(f"shop.{form}")
+    advice = desk.output
+    client.flushall()
+    for command in re.findall(r"Create the index before it: (.*)", advice):
+        client.execute_command(*shlex.split(command))
+    words = shlex.split("".join(re.findall(r"To get the same index, import the file with (.*)\.", advice)))
+    assert desk.run(importing, f"shop.{form}", "--index", *words) == 0, (advice, desk.output)
+    assert results() == before, (advice, desk.output)
+
+
+@pytest.mark.parametrize("form", ["csv", "json"])
+def test_the_export_of_an_import_needs_no_command(desk, form):
+    desk.load(PRODUCTS, "--index")
+    desk.export(f"shop.{form}", "--force")
+    assert desk.output == "Wrote 3 records.\n"
