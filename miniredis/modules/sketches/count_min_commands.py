@@ -93,6 +93,8 @@ def _weights(words: list[bytes], count: int) -> list[int]:
     if count <= 0:
         raise ReplyError(b"CMS: Number of keys must be positive")
     upper = [word.upper() for word in words]
+    if len(words) == count or (len(words) == 1 + count * 2 and upper[count] == b"WEIGHTS"):
+        upper[:count] = [b""] * count  # a key may be spelt like the option
     if b"WEIGHTS" not in upper:
         if count != len(words):
             raise ReplyError(b"CMS: wrong number of keys")

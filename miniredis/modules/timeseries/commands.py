@@ -14,9 +14,11 @@ from miniredis.modules.timeseries import first_release
 from miniredis.modules.timeseries.compaction import rewrite_buckets, take_back_bucket
 from miniredis.modules.timeseries.label_queries import label_queries
 from miniredis.modules.timeseries.options import (
+    IN_ORDER,
     OPTIONS,
     SeriesOptions,
     apply_in_order,
+    has_labels_like_options,
     is_logged_form,
     words_for,
 )
@@ -44,7 +46,7 @@ def ts_create(ctx: Context, argv: list[bytes]) -> object:
         series = Series()
         apply_in_order(series, argv[2:])
     else:
-        series = SeriesOptions(argv).make(ctx)
+        series = SeriesOptions(argv, ctx.client.is_replaying).make(ctx)
     if ctx.db.lookup_write(argv[1]) is not None:
         raise problem(b"key already exists")
     series.name = argv[1]
@@ -66,9 +68,15 @@ def ts_create(ctx: Context, argv: list[bytes]) -> object:
     acl="only timeseries write",
 )
 def ts_alter(ctx: Context, argv: list[bytes]) -> object:
-    options = SeriesOptions(argv)
-    series = changing(ctx, argv[1])
-    options.alter(series)
+    if ctx.client.is_replaying and argv[2:3] == [IN_ORDER]:
+        series = changing(ctx, argv[1])
+        apply_in_order(series, argv[3:])
+    else:
+        options = SeriesOptions(argv, ctx.client.is_replaying)
+        series = changing(ctx, argv[1])
+        options.alter(series)
+        if ctx.effects.replaying and has_labels_like_options(argv):
+            ctx.replay_as([b"TS.ALTER", argv[1], IN_ORDER, *words_for(series)])
     series.trim()
     ctx.db.put(argv[1], series)
     ctx.changed(NOTIFY_MODULE, b"ts.alter", argv[1])

@@ -20,7 +20,7 @@ POLICY: Final = re.compile(rb"([a-zA-Z.]+):(\d{1,15}[msMhd]?):(\d{1,15}[msMhd]?)
 
 def create_series(ctx: Context, argv: list[bytes]) -> Series:
     """Create the series for the first sample of a key."""
-    series = SeriesOptions(argv).make(ctx)
+    series = SeriesOptions(argv, ctx.client.is_replaying).make(ctx)
     series.name = argv[1]
     ctx.db.put(argv[1], series)
     ctx.replay_as([b"TS.CREATE", argv[1], *words_for(series)])

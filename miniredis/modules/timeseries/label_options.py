@@ -7,18 +7,39 @@ from typing import Final
 from miniredis.modules.timeseries.aggregates import AGGREGATES, NOT_REDUCING
 from miniredis.modules.timeseries.series import problem
 from miniredis.modules.timeseries.words import Words
+from miniredis.resp.numbers import parse_double
 
 #: The options that end the list of SELECTED_LABELS.
 KEYWORDS: Final = (
     b"WITHLABELS AGGREGATION LIMIT GROUPBY REDUCE FILTER FILTER_BY_VALUE FILTER_BY_TS COUNT LATEST ALIGN EXCLUDEEMPTY"
 ).split()
+NAME: Final = b"_"
+
+
+def without_label_names(argv: list[bytes]) -> list[bytes]:
+    """The arguments with a placeholder for each name of a label, so that none is taken for an option.
+
+    Nothing but a keyword ends the list of SELECTED_LABELS.  If the command has its keywords in capitals, a word in
+    another case is a name, unless a number shows that it is an option.
+    """
+    masked = list(argv)
+    if len(argv) > 4 and argv[-4].upper() == b"GROUPBY" and argv[-2].upper() == b"REDUCE":
+        masked[-3] = NAME
+    if b"SELECTED_LABELS" in masked and b"FILTER" in masked:
+        start = end = masked.index(b"SELECTED_LABELS") + 1
+        while end < len(masked) and masked[end] not in KEYWORDS:
+            end += 1
+        if all(parse_double(word) is None for word in masked[start:end]):
+            masked[start:end] = [NAME] * (end - start)
+    return masked
 
 
 class LabelOptions:
     """The options that select series by their labels, and the labels to reply."""
 
     def __init__(self, argv: list[bytes], is_range: bool) -> None:
-        words = Words(argv)
+        self._argv = argv
+        words = Words(without_label_names(argv))
         place = words.place(b"FILTER")
         if not place:
             raise problem(b"missing FILTER argument") if is_range else words.arity()
@@ -50,10 +71,10 @@ class LabelOptions:
         if self.with_labels:
             raise problem(b"cannot accept WITHLABELS and SELECT_LABELS together")
         self.selected = []
-        for word in words.argv[place + 1 :]:
-            if word.upper() in KEYWORDS:
+        for at in range(place + 1, len(words.argv)):
+            if words.argv[at].upper() in KEYWORDS:
                 break
-            self.selected.append(word)
+            self.selected.append(self._argv[at])
         if not self.selected:
             raise problem(b"SELECT_LABELS should have at least 1 parameter")
 
@@ -62,7 +83,7 @@ class LabelOptions:
             raise problem(b"EXCLUDEEMPTY is not allowed with GROUPBY")
         if len(words.argv) - group != 4 or words.argv[group + 2].upper() != b"REDUCE":
             raise words.arity()
-        self.group_by, self.reducer = words.argv[group + 1], words.argv[group + 3].lower()
+        self.group_by, self.reducer = self._argv[group + 1], words.argv[group + 3].lower()
         if self.reducer not in AGGREGATES or self.reducer in NOT_REDUCING:
             raise problem(b"Invalid reducer type")
 

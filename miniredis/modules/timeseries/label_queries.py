@@ -12,7 +12,7 @@ from miniredis.keyspace.database import Database
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.timeseries.compaction import with_latest
 from miniredis.modules.timeseries.label_index import LabelIndex
-from miniredis.modules.timeseries.label_options import LabelFilter, LabelOptions, filters_of
+from miniredis.modules.timeseries.label_options import LabelFilter, LabelOptions, filters_of, without_label_names
 from miniredis.modules.timeseries.range_replies import labels_reply, last_replies, range_reply, ranges_reply
 from miniredis.modules.timeseries.ranges import reduced_values, values_to_reduce
 from miniredis.modules.timeseries.reading import RANGE_SYNTAX
@@ -115,7 +115,7 @@ class RangeQuery(LabelQuery):
     def __init__(self, ctx: Context, argv: list[bytes], is_reverse: bool) -> None:
         super().__init__(ctx, argv)
         self._is_reverse = is_reverse
-        self._span = RangeOptions(argv, 1)
+        self._span = RangeOptions(without_label_names(argv), 1)
         self._options = LabelOptions(argv, is_range=True)
         if self._options.group_by and len(self._span.aggregates) > 1:
             raise problem(b"GROUPBY is not allowed when multiple aggregators are specified")

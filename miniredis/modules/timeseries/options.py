@@ -7,7 +7,7 @@ from typing import Final
 
 from miniredis.modules.api import Context
 from miniredis.modules.timeseries.series import Series, problem
-from miniredis.modules.timeseries.words import Words, policy_after, refuse
+from miniredis.modules.timeseries.words import AFTER_LABELS, Words, policy_after, refuse
 from miniredis.modules.timeseries_directives import (
     CHUNK_BYTES,
     ENCODING,
@@ -26,13 +26,16 @@ OPTIONS: Final = (
     f" [DUPLICATE_POLICY {POLICY_SYNTAX}] [IGNORE ignoreMaxTimediff ignoreMaxValDiff]"
     " [LABELS [label value ...]]"
 )
+#: In a logged TS.ALTER, this word precedes the options of `words_for`.  Other servers ignore it.
+IN_ORDER: Final = b"IN-ORDER"
 
 
 class SeriesOptions:
     """The options of a series, such as RETENTION, CHUNK_SIZE and LABELS; None for those not given."""
 
-    def __init__(self, argv: list[bytes]) -> None:
-        words = Words(argv, 2)  # the key may be spelt like an option
+    def __init__(self, argv: list[bytes], is_replayed: bool) -> None:
+        """Redis and releases up to 0.8 took labels for options, and their logs must replay as they ran."""
+        words = Words(argv, 2, skips_labels=not is_replayed)  # the key may be spelt like an option
         self.labels = _labels(words)
         self.retention_ms = _retention(words)
         self.chunk_bytes = _chunk_bytes(words)
@@ -142,6 +145,12 @@ def words_for(series: Series) -> list[bytes]:
     for name, value in series.labels.items():
         words += [name, value]
     return words
+
+
+def has_labels_like_options(argv: list[bytes]) -> bool:
+    """Whether a replay of this command may take a label for an option."""
+    place = Words(argv, 2).place(b"LABELS")
+    return place > 0 and any(word.upper() in AFTER_LABELS for word in argv[place + 1 :])
 
 
 def is_logged_form(argv: list[bytes]) -> bool:

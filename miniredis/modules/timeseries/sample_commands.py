@@ -60,6 +60,10 @@ def _time(ctx: Context, text: bytes) -> int:
     return ctx.now_ms if text == b"*" else time_of(text)
 
 
+def _options(ctx: Context, argv: list[bytes], first: int) -> Words:
+    return Words(argv, first, skips_labels=not ctx.client.is_replaying)
+
+
 def _policy(ctx: Context, series: Series) -> bytes:
     return series.policy or ctx.server.config.text(POLICY_DIRECTIVE)
 
@@ -82,7 +86,7 @@ def ts_add(ctx: Context, argv: list[bytes]) -> object:
     if series is None:
         series = create_series(ctx, argv)
     elif isinstance(series, Series):
-        policy = policy_after(Words(argv, 4), b"ON_DUPLICATE") if len(argv) > 4 else None
+        policy = policy_after(_options(ctx, argv, 4), b"ON_DUPLICATE") if len(argv) > 4 else None
     else:
         raise problem(b"the key is not a TSDB key")
     reply = _add(ctx, key, series, time_ms, value, policy or _policy(ctx, series))
@@ -132,7 +136,7 @@ def _increase(ctx: Context, argv: list[bytes], sign: int) -> object:
     amount = parse_double(argv[2])
     if amount is None or amount != amount:
         raise problem(b"invalid increase/decrease value")
-    given = Words(argv, 3).after(b"TIMESTAMP")
+    given = _options(ctx, argv, 3).after(b"TIMESTAMP")
     if given is not None and not given:
         raise wrong_number_of_arguments(argv[0].lower())
     time_ms = parse_int64(given[0]) if given and given[0] != b"*" else ctx.now_ms

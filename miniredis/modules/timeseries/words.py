@@ -15,6 +15,9 @@ from miniredis.resp.numbers import parse_double, parse_int64
 
 #: Numbers in JSON syntax, hexadecimal integers, or NaN.
 NUMBER: Final = re.compile(rb"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][-+]?[0-9]+)?|-?0[xX][0-9a-fA-F]+|[-+]?[nN][aA][nN]")
+AFTER_LABELS: Final = frozenset(
+    b"RETENTION ENCODING COMPRESSED UNCOMPRESSED CHUNK_SIZE DUPLICATE_POLICY ON_DUPLICATE IGNORE TIMESTAMP".split()
+)
 
 
 def time_of(text: bytes) -> int:
@@ -62,15 +65,26 @@ def refuse(text: bytes) -> NoReturn:
 
 
 class Words:
-    """The arguments of a command, searched for options from position `first` on."""
+    """The arguments of a command, searched for options from position `first` on.
 
-    def __init__(self, argv: list[bytes], first: int = 1) -> None:
+    With `skips_labels`, the words after LABELS are names and values.  Clients such as redis-py do send options after
+    the labels, so one still counts there if it is in capitals, in the place of a name, and not the first word.
+    """
+
+    def __init__(self, argv: list[bytes], first: int = 1, skips_labels: bool = False) -> None:
         self.argv = argv
         self._places: dict[bytes, int] = {}
-        for place in range(len(argv) - 1, first - 1, -1):
+        place = first
+        while place < len(argv):
             word = argv[place]
+            place += 1
             if len(word) > 0 and word[0] >= 65:  # it may begin with a letter
-                self._places[word.upper()] = place
+                name = word.upper()
+                self._places.setdefault(name, place - 1)
+                if skips_labels and name == b"LABELS":
+                    place += 2
+                    while place < len(argv) and argv[place] not in AFTER_LABELS:
+                        place += 2
 
     def place(self, name: bytes) -> int:
         """The position of an option, or 0 if it is missing."""

@@ -33,6 +33,8 @@ class Mistake:
         self.name = name
         self.at = at
         self.wanted = wanted
+        #: If it matched nothing, the query would return what the user has excluded.
+        self.is_negated = False
 
     def error(self, definition: Definition) -> ReplyError:
         field = definition.field(self.name)
@@ -53,14 +55,17 @@ def remedy(definition: Definition, name: bytes, wanted: FieldType | None) -> byt
     field = definition.field(name)
     if field is not None:
         return b"; it is a %s field, so write %s" % (field.kind.value, EXAMPLES[field.kind] % name)
-    nearest = _nearest_field(definition, name, wanted)
+    nearest = _nearest_field(definition, name)
     if nearest is not None:
         return b"; did you mean @%s?" % nearest.name
+    fitting = [each for each in definition.fields if each.kind is wanted]
+    if len(fitting) == 1:
+        return b"; the only %s field is @%s" % (fitting[0].kind.value, fitting[0].name)
     return b"; FT.INFO lists the fields, and FT.ALTER adds one"
 
 
-def _nearest_field(definition: Definition, name: bytes, wanted: FieldType | None) -> Field | None:
-    """The field with this path, else the one with the most similar name, else the only one of the type."""
+def _nearest_field(definition: Definition, name: bytes) -> Field | None:
+    """The field with this path, else one with a similar name."""
     from difflib import get_close_matches  # seldom needed
 
     for field in definition.fields:
@@ -68,10 +73,7 @@ def _nearest_field(definition: Definition, name: bytes, wanted: FieldType | None
             return field
     by_name = {_comparable(field.name): field for field in definition.fields}
     close = get_close_matches(_comparable(name), list(by_name), 1)
-    if close:
-        return by_name[close[0]]
-    fitting = [field for field in definition.fields if field.kind is wanted]
-    return fitting[0] if len(fitting) == 1 else None
+    return by_name[close[0]] if close else None
 
 
 def _comparable(name: bytes) -> str:

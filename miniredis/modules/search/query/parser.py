@@ -7,7 +7,7 @@ affixes belong to the term before them.
 
 Parameters are replaced by their values during parsing.  A syntax error is an error reply with its offset.  From
 dialect 2 on, so is a condition that does not fit the schema (mistakes.py).  In an alternative beside a valid one it is
-only a warning, since one query may serve indexes with different fields.
+only a warning, since one query may serve indexes with different fields.  Under a negation it is always an error.
 """
 
 from __future__ import annotations
@@ -108,6 +108,8 @@ class QueryParser(TokenReader):
         self.plain_texts: list[PlainText] = []
         #: The mistakes that no valid alternative has made up for yet.
         self._mistakes: list[Mistake] = []
+        #: How many negations enclose the present token.
+        self._negations: int = 0
         #: The first mistake that is only a warning: beside a valid alternative, or on a field with NOINDEX.
         self.tolerated: Mistake | None = None
 
@@ -167,19 +169,25 @@ class QueryParser(TokenReader):
         return node
 
     def _tolerate(self, first: int) -> None:
-        """Accept the mistakes from number `first` on."""
+        """Accept the mistakes from number `first` on, except those under a negation."""
         if len(self._mistakes) > first:
             self.tolerated = self.tolerated or self._mistakes[first]
-            del self._mistakes[first:]
+            self._mistakes[first:] = [each for each in self._mistakes[first:] if each.is_negated]
+
+    def _note_mistake(self, name: bytes, at: int, wanted: FieldType | None) -> None:
+        mistake = Mistake(name, at, wanted)
+        mistake.is_negated = self._negations > 0
+        self._mistakes.append(mistake)
 
     def _check_field(self, token: Token, wanted: FieldType) -> bool:
         """Whether a token names a field of this type; notes the mistake if not."""
         name = unescape(token.text)
         field = self.definition.field(name)
         fits = field is not None and field.kind is wanted
-        if not fits and self.dialect >= 2:
-            self._mistakes.append(Mistake(name, token.at, wanted))
-        elif field is not None and field.no_index and self.dialect >= 2:
+        is_unindexed = field is not None and field.no_index
+        if self.dialect >= 2 and (not fits or (is_unindexed and self._negations)):
+            self._note_mistake(name, token.at, wanted)
+        elif self.dialect >= 2 and is_unindexed:
             self.tolerated = self.tolerated or Mistake(name, token.at, wanted)
         return fits
 
@@ -233,7 +241,9 @@ class QueryParser(TokenReader):
 
     def _term_within(self) -> Parsing:
         if self.take(b"-"):
+            self._negations += 1
             child = yield from self._operand(b'-~"')
+            self._negations -= 1
             return None if child is None else Not(child)
         if self.take(b"~"):
             child = yield from self._operand(b"~")
@@ -383,7 +393,7 @@ class QueryParser(TokenReader):
         field = self.definition.field(name)
         near = b" at offset %d near %s" % (token.at, name)
         if field is None:
-            self._mistakes.append(Mistake(name, token.at, None))
+            self._note_mistake(name, token.at, None)
             return MatchNone()
         if not field.index_missing:
             raise search_error(Code.SYNTAX, b"'ismissing' requires defining the field with 'INDEXMISSING'" + near)
@@ -403,7 +413,10 @@ class QueryParser(TokenReader):
                 raise self.syntax_error()
             tokens.append(token)
         if len(tokens) == 1 and self.peek().kind is TokenKind.COMPARISON:
+            is_negation = int(self.peek().text == b"!=")
+            self._negations += is_negation
             self._check_field(first, FieldType.NUMERIC)
+            self._negations -= is_negation
             return self._comparison(name)
         self.demand(b":")
         if len(tokens) == 1:
@@ -437,7 +450,7 @@ class QueryParser(TokenReader):
             return
         fields = [self.definition.by_name[name] for name in names if name in self.definition.by_name]
         if fields and not any(field.index_empty for field in fields):
-            self._mistakes.append(Mistake(names[0], 0, None))
+            self._note_mistake(names[0], 0, None)
 
     def _tags(self, name: bytes) -> Generator[None, None, Node]:
         children: list[Node] = []

@@ -40,7 +40,7 @@ def client() -> MemoryClient:
         ("-@status:{draft}", "Unknown field at offset 1 near status; did you mean @state?"),
         ("@TITLE:cable", "Unknown field at offset 0 near TITLE; did you mean @title?"),
         ("@weight>1", "Unknown field at offset 0 near weight; did you mean @kg?"),
-        ("*=>[KNN 3 @v $q]", "Unknown field at offset 10 near v; did you mean @embedding?"),
+        ("*=>[KNN 3 @v $q]", "Unknown field at offset 10 near v; the only VECTOR field is @embedding"),
         ("@x:{the}", "Unknown field at offset 0 near x; FT.INFO lists the fields, and FT.ALTER adds one"),
         ("cable @titel:the", "Unknown field at offset 6 near titel; did you mean @title?"),
         ("ismissing(@stat)", "Unknown field at offset 10 near stat; did you mean @state?"),
@@ -70,9 +70,9 @@ def test_a_mistake_is_refused_with_its_remedy(client: MemoryClient, query: str, 
 @pytest.mark.parametrize(
     ("rest", "error"),
     [
-        ("FILTER kilo 0 1", "Unknown Field 'kilo'; did you mean @kg?"),
+        ("FILTER kilo 0 1", "Unknown Field 'kilo'; the only NUMERIC field is @kg"),
         ("FILTER state 0 1", "Field is not a numeric field, field: state;"),
-        ("GEOFILTER at 1 2 3 km", "Unknown Field, field: at; did you mean @place?"),
+        ("GEOFILTER at 1 2 3 km", "Unknown Field, field: at; the only GEO field is @place"),
         ("GEOFILTER kg 1 2 3 km", "Field is not a geo field, field: kg;"),
     ],
 )
@@ -110,7 +110,7 @@ def test_an_error_of_dialect_1_says_if_dialect_2_is_needed(client: MemoryClient,
         ("(ismissing(@x) battery) | cable", ["kettle"]),
         ("(@x:y battery) | cable", ["kettle"]),
         ("@title|x:cable", ["kettle"]),
-        ("-(@state:{draft} | @x:{y})", ["book", "kettle"]),
+        ("-@state:{draft} | @x:{y}", ["book", "kettle"]),
         ("@diet:{$nothing} | @state:{$nothing}", ["letter"]),
     ],
 )
@@ -127,6 +127,21 @@ def test_phonetics_are_not_demanded_after_a_sign_or_before_knn(client: MemoryCli
     assert keys(client, f"'two ~{word}' {OPTIONS}") == ["book"]
     assert keys(client, f"'{word}=>[KNN 3 @embedding $q]' {OPTIONS}") == ["kettle"]
     assert ask(client, f"FT.SEARCH i '-one {word}' {OPTIONS}") == "SEARCH_QUERY_BAD field does not support phonetics"
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "-(@state:{draft} | @x:{y})",
+        "cable -@state:draft | @title:one",
+        "-@title|titel:cable",
+        "cable | @kgs!=1",
+        "-@rank>1",
+        "cable | -ismissing(@x)",
+    ],
+)
+def test_a_faulty_condition_under_a_negation_is_refused(client: MemoryClient, query: str) -> None:
+    assert ask(client, f"FT.SEARCH i '{query}' {OPTIONS}").startswith("SEARCH_SYNTAX ")
 
 
 def test_a_fraction_as_an_attribute(client: MemoryClient) -> None:
@@ -156,7 +171,7 @@ def test_an_invalid_alternative_gets_one_warning_each_time(cluster: SearchingClu
         ("cable INFIELDS 2 title state", 1, "INFIELDS has no TEXT field state; it is a TAG field, so write"),
         ("cable INFIELDS 1 note", 0, "Field note has NOINDEX and matches nothing; create the index without"),
         ("@note:cable", 0, "Field note has NOINDEX"),
-        ("-@rank>1", 3, "Field rank has NOINDEX"),
+        ("@rank>1|cable", 1, "Field rank has NOINDEX"),
         ("@rank>1 FILTER rank 0 1", 0, "Field rank has NOINDEX"),
         ("* FILTER rank 0 1", 0, "Field rank has NOINDEX"),
     ],

@@ -96,6 +96,8 @@ def test_deprecated_document_commands_use_hashes(client: MemoryClient) -> None:
     assert call(client, "FT.ADD i d 1 FIELDS t hello") == b"+OK\r\n"
     assert found(client, "i", "hello") == [b"d"]
     assert call(client, "FT.GET i d") == b"*2\r\n$1\r\nt\r\n$5\r\nhello\r\n"
+    in_another = [call(client, each) for each in ("SELECT 1", "HSET d t other", "FT.GET i d", "SELECT 0")]
+    assert in_another[2] == b"$-1\r\n"  # an index covers only database 0
     assert call(client, "FT.DEL i d") == b":1\r\n"
     assert call(client, "FT.MGET i d") == b"*1\r\n$-1\r\n"
 

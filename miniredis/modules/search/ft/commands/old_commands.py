@@ -194,7 +194,7 @@ def ft_del(ctx: Context, argv: list[bytes]) -> object:
 def _document(ctx: Context, entry: Entry, key: bytes) -> object:
     """The fields of a hash that the index has, or will have when it is complete."""
     value = _hash_at(ctx, key)
-    if value is None or not entry.definition.covers(key) or ctx.db.is_foreign(key):
+    if value is None or ctx.db.index or not entry.definition.covers(key) or ctx.db.is_foreign(key):
         return None
     if entry.is_behind() or entry.is_scanning() or entry.deadlines.read_error:
         is_document = would_index(ctx.db, entry, key)
