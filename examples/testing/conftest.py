@@ -7,6 +7,9 @@ from importlib import import_module
 
 import pytest
 
+#: This example is for trial, whose reactor cannot run beside that of pytest-twisted.
+collect_ignore = ["test_with_trial.py"]
+
 
 def pytest_addoption(parser):
     parser.addoption("--fakes", default="miniredis.testing", help="the module that FakeRedis is imported from")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from array import array
-from contextlib import suppress
 from itertools import pairwise
 from random import Random
 from statistics import fmean
@@ -14,6 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from miniredis.formats.errors import FormatError
+from miniredis.formats.module_items import MODULE_STRING
 from miniredis.modules.api import call_commands
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import ranges
@@ -428,10 +428,13 @@ def test_series_are_saved_and_damaged_ones_are_refused():
     assert again.items == saved.items
     assert value.free_effort() == 1 and value.memory() > 400
     kinds = [kind for kind, _ in saved.items]
-    for place in range(len(kinds)):
-        for wrong in (0, 1 << 63, b"\xff" * 8):
-            damaged = [*saved.items[:place], (kinds[place], wrong), *saved.items[place + 1 :]]
-            with suppress(FormatError, ValueError, TypeError, AssertionError, OverflowError):
+    for end in range(len(kinds) - 1):
+        with pytest.raises(FormatError):
+            Series.load(ItemReader(saved.items[:end]), Series.ENCODING)
+    for place, (_, item) in enumerate(saved.items):
+        if not isinstance(item, bytes):
+            damaged = [*saved.items[:place], (MODULE_STRING, b"text"), *saved.items[place + 1 :]]
+            with pytest.raises(FormatError):
                 Series.load(ItemReader(damaged), Series.ENCODING)
 
 

@@ -68,8 +68,7 @@ OF_ARRAYS: Final[dict[bytes, Sequence[bytes]]] = {
     b"count": (b"1", b"2", b"3", b"0", b"100", b"-1", b"x"),
     b"limit": (b"1", b"2", b"3", b"0", b"100", b"-1", b"x"),
     b"string": (b"a", b"1", b"abc", b"A", b""),
-    # In Redis, `*` alone does not match an empty element.
-    b"pattern": (b"?*", b"a*", b"?", b"[0-9]*", b"^a", b"[a-c]+$", b".", b"(", b"1|2", b""),
+    b"pattern": (b"*", b"?*", b"a*", b"?", b"[0-9]*", b"^a", b"[a-c]+$", b".", b"(", b"1|2", b""),
 }
 #: Values for arguments of a name, whatever the command.
 NAMED: Final[dict[bytes, Sequence[bytes]]] = {

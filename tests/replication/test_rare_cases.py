@@ -332,18 +332,9 @@ def test_replconf_refuses_a_long_ip_address(world):
     assert reply == b"-ERR REPLCONF ip-address provided by replica instance is too long: 300 bytes\r\n"
 
 
-def test_the_replication_interface_is_abstract():
-    interface = Replication()
-    for name in dir(Replication):
-        if not name.startswith(("_", "on_")):
-            arguments: tuple[object, ...] = {
-                "follow": ("h", 1),
-                "forget_node": (b"", b"", []),
-                "take_origin": ({},),
-                "take_logged_position": (b"",),
-                "acknowledged_by": (0,),
-                "begin_failover": ("", 0, False, 0),
-                "wait_for_replicas": (0, lambda: None),
-            }.get(name, ())
-            with pytest.raises(NotImplementedError):
-                getattr(interface, name)(*arguments)
+def test_the_server_has_each_method_of_the_replication_interface(world):
+    own = type(world.add(7001).engine.role.replication)
+    abstract = [
+        name for name, each in vars(Replication).items() if callable(each) and not name.startswith(("_", "on_"))
+    ]
+    assert abstract and [name for name in abstract if getattr(own, name) is getattr(Replication, name)] == []

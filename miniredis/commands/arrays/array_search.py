@@ -60,7 +60,8 @@ class _Predicate:
 
     def holds(self, element: bytes) -> bool:
         if self._glob is not None:
-            return self._glob.matches(element)
+            # As in Redis, only an empty pattern matches an empty element, not even `*`.
+            return self._glob.matches(element) if element else not self._pattern
         if self._regex is not None:
             return self._regex.search(element)
         if self._nocase:

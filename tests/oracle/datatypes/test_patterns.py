@@ -58,11 +58,9 @@ def test_random_regular_expressions_agree_with_redis(redis8_oracle: Peer) -> Non
 
 
 def test_random_globs_agree_with_redis(redis8_oracle: Peer) -> None:
-    """Without an empty element, which `*` does not match in Redis, and case-sensitive, because case counts after a
-    backslash.
-    """
+    """Case-sensitive, because case counts after a backslash."""
     random = Random(2)
-    commands = [[b"ARINSERT", b"k", *filter(None, ELEMENTS)]]
+    commands = [[b"ARINSERT", b"k", *ELEMENTS]]
     for _ in range(examples(1500)):
         pattern = b"".join(random.choices((*PARTS, *REPEATS, b"*", b"?"), k=random.randint(1, 5)))
         commands.append([b"ARGREP", b"k", b"-", b"+", b"GLOB", pattern])
