@@ -4,7 +4,7 @@ from collections import Counter
 from importlib import import_module
 
 from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
-from simulation import directives
+from simulation import directives, thresholds
 from simulation.calls import KINDS
 from simulation.workloads import ORDER, WORKLOADS
 
@@ -88,6 +88,13 @@ class Plan:
             self.constants |= {
                 path: wanted[name] for path in directives.CONSTANTS if (name := path.split(".")[-1]) in wanted
             }
+        #: A few at a time, so that data which passes one threshold does not always pass the next.
+        own = world.chance("thresholds")
+        self.thresholds = _some(own, thresholds.SMALL, own.choice([0.2, 0.5, 0.8]) * ("tiny" in self.features))
+        wanted = _some(own, directives.table(workload.constants), "tiny" in self.features)
+        self.thresholds |= {
+            path: wanted[name] for path in thresholds.SMALL for name in wanted if path.endswith(f".{name}")
+        }
 
     def shared_lines(self) -> list[str]:
         """The configuration of the plain engine."""
@@ -133,6 +140,8 @@ class Plan:
         for path, value in self.constants.items():
             module, _, name = path.rpartition(".")
             setattr(import_module(f"miniredis.{module}"), name, int(value))
+        for path, value in self.thresholds.items():
+            thresholds.shrink(path, int(value))
 
     def __str__(self) -> str:
         settings = [f"{name} {value}" for name, value in (self.settings | self.shared).items()]

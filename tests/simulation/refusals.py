@@ -125,7 +125,7 @@ def _target_has_refused(case: Case) -> bool:
     """The error of the target needs its own proof there."""
     error = Error(case.error.split(b": ", 1)[1])
     evictions = _target_of(case).checker.room.evicted_s
-    removed_s = max(case.site.flushed_s, *[evictions.get(word, -1) for word in case.words])
+    removed_s = max(case.site.flushed_s, -1, *[at_s for (_, key), at_s in evictions.items() if key in case.words])
     if error == b"ERR no such key" and removed_s >= case.since_s:
         return True  # the key has gone there before its mark of BLESS came, so the source keeps it
     return bool(excuse_for(error, case.request, case.connection, _target_of(case)))

@@ -36,7 +36,7 @@ class Room:
         #: When it last refused a request at a limit, and beyond the part of the reserve that workers are sure of.
         self.short_s = self._full_s = -1.0
         #: When it last evicted each key.
-        self.evicted_s: dict[bytes, float] = {}
+        self.evicted_s: dict[tuple[int, bytes], float] = {}
         #: The values that have grown although each was above maxmemory alone.
         self._oversized: Counter = Counter()
         self._is_adding = self._may_use_reserve = False
@@ -108,7 +108,7 @@ class Room:
         """The plain engine still has these keys."""
         policy, largest = self.engine.config.string("maxmemory-policy"), 0
         for index, key in places:
-            self.evicted_s[key] = self.machine.world.now
+            self.evicted_s[index, key] = self.machine.world.now
             database = self.plain.engine.keyspace.databases[index]
             is_spared = policy.startswith("volatile") and database.expiry(key) < 0
             if policy == "noeviction" or is_spared or database.kept.contains(key):
@@ -135,7 +135,8 @@ class Room:
             slack = LATE_BYTES + self._client_bytes + int(figures["hot_bytes"]) if "hot_bytes" in figures else 0
             slack -= self.machine.store().largest.weight(even_if_cold=False) if config.int("hot-memory") else 0
             most = self._limit("maxmemory", self._may_use_reserve) + KEY_BYTES + slack
-            self.world.require(self.engine.memory.counted() <= most, f"{self.machine} adds data above maxmemory")
+            counted = self.engine.memory.counted()
+            self.world.require(counted <= most, f"{self.machine} adds data above maxmemory")
 
     def check_request(self, commands: list, session) -> None:
         """A command or a transaction is about to run."""

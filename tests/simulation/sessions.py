@@ -46,6 +46,17 @@ async def watch(client, chance) -> None:
     await client.expect(watcher, *steps, needs_calm=True)
 
 
+async def watch_expiring(client, chance) -> None:
+    """A watched key that expires ends the transaction, whether or not the server has deleted it yet."""
+    connection, keys = await client.connect(), [client.key(f"watched{number}") for number in range(3)]
+    lives_ms = [chance.choice([9_000_000, 9_000_000, 15]) for _ in keys]
+    steps = [(["SET", key, "v", "PX", ms], OK) for key, ms in zip(keys, lives_ms, strict=True)]
+    replies = await client.expect(connection, *steps, (["WATCH", *keys], OK), (["EXISTS", *keys], ANY))
+    await client.world.sleep(0.02)
+    outcome = ANY if replies[-1] != len(keys) else None if 15 in lives_ms else [b"in"]
+    await client.expect(connection, ("MULTI", OK), ("ECHO in", QUEUED), ("EXEC", outcome), needs_calm=True)
+
+
 async def watch_flush(client, chance) -> None:
     """Whatever else happens to a key that exists and is watched, a flush ends it, and so the transaction."""
     connection, key = await client.connect(), client.key("watched")
@@ -303,6 +314,25 @@ async def filter_documents(client, chance) -> None:
     client.require(found == due, f"{query} finds {found}, not {due}", needs_calm=True)
 
 
+async def add_field(client, chance) -> None:
+    """A field that is added to an index finds the documents that had it before."""
+    connection, index = await client.connect(), client.name
+    keys = [client.key(f"sheet:{name}") for name in "wxyz"]
+    colours = {key: chance.choice(["red", "red", "blue"]) for key in chance.sample(keys, chance.choice([1, 4]))}
+    await connection.ask([["FT.DROPINDEX", index], ["DEL", *keys]])
+    definition = ["FT.CREATE", index, "PREFIX", 1, client.key("sheet:"), "SCHEMA", "n", "NUMERIC"]
+    writes = [(["HSET", key, "n", 1, "g", colour], ANY) for key, colour in colours.items()]
+    steps = (["DEL", *keys], ANY), (definition, OK), *writes, (f"FT.ALTER {index} SCHEMA ADD g TAG", OK)
+    await client.expect(connection, *steps, needs_calm=True)
+    while fields_of((await client.expect(connection, (f"FT.INFO {index}", ANY), needs_calm=True))[0])[b"indexing"]:
+        await client.world.sleep(0.02)
+    search = f"FT.SEARCH {index} @g:{{red}} NOCONTENT"
+    [reply, _] = await client.expect(connection, (search, ANY), (["FT.DROPINDEX", index], OK), needs_calm=True)
+    found = {fields_of(row)[b"id"] for row in fields_of(reply)[b"results"]}
+    due = {key for key, colour in colours.items() if colour == "red"}
+    client.require(found == due, f"the new field finds {found}, not {due}", needs_calm=True)
+
+
 async def idle(client, chance) -> None:
     earliest_s = client.world.now + int(client.site.settings["timeout"]) - 0.01
     client.leave(await client.connect(), earliest_s, "timeout")
@@ -339,8 +369,22 @@ async def send_too_much(client, chance) -> None:
 
 
 def sessions_of(site) -> list:
-    found = [mute, watch, watch, transact, block, listen, get_events, cache, find_clients, weigh, reset, end_badly]
-    found += [use_rights] * 3 + [filter_documents] * (not site.is_cluster) * (
+    found = [
+        mute,
+        watch,
+        watch,
+        watch_expiring,
+        transact,
+        block,
+        listen,
+        get_events,
+        cache,
+        find_clients,
+        weigh,
+        reset,
+        end_badly,
+    ]
+    found += [use_rights] * 3 + [filter_documents, add_field] * (not site.is_cluster) * (
         1 + 8 * ("doc" in site.plan.workload.kinds)
     )
     found += [watch_flush] * ("flushes" in site.plan.features and not site.is_cluster)

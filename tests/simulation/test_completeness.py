@@ -9,10 +9,11 @@ import pytest
 
 from miniredis.testing.memory import MemoryServer
 from mutants.subjects import SUBJECTS
-from simulation import directives, marks, planted, scan, source, templates
+from simulation import directives, marks, planted, scan, source, templates, thresholds
 from simulation.calls import KINDS, POOLS, is_excused, repertoire
 from simulation.findings import FINDINGS
 from simulation.plan import FEATURES
+from simulation.threshold_search import thresholds as found_thresholds
 from simulation.whole import ACTIONS
 from simulation.workloads import WORKLOADS
 from tools.compiler.selection import compiled_modules
@@ -70,6 +71,14 @@ def test_the_constants_and_methods_that_a_run_replaces_exist():
     assert all(callable(resolve_name(f"miniredis.{path}")) for bug in planted.BUGS.values() for path in bug)
 
 
+@pytest.mark.slow
+def test_each_threshold_shrinks_or_is_excused():
+    found, shrunk = found_thresholds(), directives.CONSTANTS.keys() | thresholds.SMALL.keys()
+    assert sorted(path for path in found.keys() - shrunk if not is_excused(path, thresholds.EXCUSED)) == []
+    assert [path for path, values in thresholds.SMALL.items() if found.get(path, 0) <= int(values[-1])] == []
+    assert [each for each in " ".join(thresholds.EXCUSED.values()).split() if not matching(found, each)] == []
+
+
 def test_compiled_code_does_not_inline_the_constants():
     compiled = compiled_modules()
     for module, _, name in (f"miniredis.{path}".rpartition(".") for path in directives.CONSTANTS):
@@ -101,6 +110,7 @@ def test_each_mark_has_a_name_of_its_own():
 
 def test_workloads_name_only_what_exists():
     constants = {path.rpartition(".")[2] for path in directives.CONSTANTS}
+    constants |= {".".join(path.split(".")[-2:]) for path in thresholds.SMALL}
     for workload in WORKLOADS.values():
         assert {*workload.features.split(), *workload.without.split()} <= {*FEATURES, "bulk"}
         assert {*workload.kinds.split()} <= {*KINDS}

@@ -112,6 +112,15 @@ async def reconnect(site, chance) -> None:
         site.world.require(not (is_held and is_full), f"A replica of {primary} gets a snapshot without need")
 
 
+async def restart_from_snapshot(site, chance) -> None:
+    """A replica without a log goes on where its snapshot was taken."""
+    _, replica = await _calm_pair(site, chance)
+    if replica is not None:
+        await replica.call("SAVE")
+        await site.keep_busy(chance.choice([0, 0.05]))
+        await restart(site, chance, replica)
+
+
 async def abort_failover(site, chance) -> None:
     """A failover to a replica that does not answer leaves the primary as it was."""
     primary, replica = await _calm_pair(site, chance)
@@ -185,7 +194,7 @@ async def restore_after_move(site, chance) -> None:
 def operations_of(site) -> list:
     has_replicas, is_logged = len(site.machines) > len(site.primaries()), "log" in site.plan.features
     found = [stop_on_bad_disk, fail_without_keys] + [spoil_log] * is_logged
-    found += [reconnect, stop_before_replica] * has_replicas
+    found += [reconnect, stop_before_replica, restart_from_snapshot] * has_replicas
     found += [abort_failover] * (has_replicas and not site.is_cluster and not site.sentinels)
     if not site.is_cluster:
         return found + [create_anew] * ("doc" in site.plan.kinds)

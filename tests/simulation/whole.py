@@ -111,8 +111,8 @@ async def _story(site, actions) -> None:
         on_disk = await audit(site)
         if not site.is_synchronous and (site.old_folders is None or chance.random() < 0.3):
             rooms = [each.checker.room for each in site.machines]  # the audit's own queries may have evicted keys
-            gone = {key for room in rooms for key, at_s in room.evicted_s.items() if at_s >= site.audited_s}
-            site.old_folders = OldFolders(site, {place: on_disk[place] for place in on_disk if place[1] not in gone})
+            gone = {place for room in rooms for place, at_s in room.evicted_s.items() if at_s >= site.audited_s}
+            site.old_folders = OldFolders(site, {place: on_disk[place] for place in on_disk if place not in gone})
     for connection in list(site.connections.values()):
         connection.close()
     for machine in site.machines:

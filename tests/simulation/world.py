@@ -1,5 +1,6 @@
 """The time of one run, its events, and what it tells afterwards."""
 
+import sys
 from collections import Counter
 from contextlib import contextmanager
 from enum import Enum, auto
@@ -8,6 +9,7 @@ from random import Random
 
 from twisted.internet.defer import Deferred
 
+from simulation import story
 from simulation.clock import EventClock
 
 #: The Unix time at which every run begins.
@@ -106,7 +108,9 @@ class World(EventClock):
     def fail(self, text: str, *keys: bytes) -> None:
         """End the run after this event.  An exception would be caught by the server that is being checked."""
         if not self.failure:
-            self.failure, self.suspects = text, list(keys)
+            values = story.values_of(sys._getframe())
+            self.failure = text.rstrip() + "".join(f"\n  {name} = {value}" for name, value in values.items())
+            self.suspects = list(keys) or story.keys_in(self.failure)
 
     def require(self, holds: object, text: str) -> None:
         if not holds:
