@@ -10,7 +10,8 @@ from __future__ import annotations
 import atexit
 import struct
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import cache
 from importlib import import_module
 from typing import Any
@@ -22,6 +23,25 @@ signal_callback: Callable[[int], object] = import_module("_signal").getsignal
 def run_exit_handlers() -> None:
     """Call the functions of `atexit`, which `os._exit` leaves out."""
     atexit._run_exitfuncs()
+
+
+@contextmanager
+def late_thread_pools() -> Iterator[None]:
+    """Let this context import `concurrent.futures.thread`, even if the main thread has ended.
+
+    That module registers a function for the end of the main thread, which Python refuses afterwards.  Here the function
+    is called at once instead, so the module is in the same state as after an early import.
+    """
+    threading: Any = import_module("threading")
+    register, late = threading._register_atexit, list[Callable[[], object]]()
+    if threading._SHUTTING_DOWN:
+        threading._register_atexit = late.append
+    try:
+        yield
+    finally:
+        threading._register_atexit = register
+    for function in late:
+        function()
 
 
 def accept_descriptor(listening: Any) -> tuple[int, Any]:

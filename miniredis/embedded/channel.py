@@ -21,13 +21,13 @@ The messages are named tuples, since the import of `dataclasses` would delay the
 from __future__ import annotations
 
 import json
-import selectors
 import socket
 from typing import Final, NamedTuple, TypeVar
 
 from miniredis import operating_system
 from miniredis.data_folder.folder import Directives
 from miniredis.embedded.tcp_port import TcpPort, close_all, received_port
+from miniredis.operating_system import unpatched
 
 MAX_MESSAGE_BYTES: Final = 1 << 20
 READ_BYTES: Final = 1 << 16
@@ -166,11 +166,7 @@ def receive_with_port(connection: socket.socket, kind: type[Line]) -> tuple[Line
     received, descriptors = b"", list[int]()
     try:
         while not received.endswith(b"\n"):
-            try:
-                data, more = operating_system.receive_descriptors(connection, READ_BYTES, 2)
-            except BlockingIOError:  # eventlet does not wait in this call
-                is_readable([connection], 1)
-                continue
+            data, more = operating_system.receive_descriptors(connection, READ_BYTES, 2)
             received += data
             descriptors += more
             if not data or len(received) > MAX_MESSAGE_BYTES:
@@ -188,9 +184,6 @@ def receive_with_port(connection: socket.socket, kind: type[Line]) -> tuple[Line
 def is_readable(sockets: list[socket.socket], timeout_s: float) -> bool:
     """Wait until one of the sockets has data or has ended; False if the time has passed."""
     try:
-        with operating_system.new_selector() as selector:
-            for each in sockets:
-                selector.register(each, selectors.EVENT_READ)
-            return bool(selector.select(timeout_s))
+        return unpatched.await_input([each.fileno() for each in sockets], timeout_s)
     except (OSError, ValueError):  # a socket was closed
         return True

@@ -10,13 +10,17 @@ from __future__ import annotations
 import asyncio
 import errno
 import inspect
-import time
 from functools import cache
 from typing import Any, Final
 
 import redis
 import redis.asyncio
 
+# The base classes come from these modules: a test may have patched `redis.Connection`.
+from redis import connection
+from redis.asyncio import connection as async_connection
+
+from miniredis.embedded import threads
 from miniredis.embedded.handles import Handle
 from miniredis.embedded.membership import Membership, State
 from miniredis.embedded.tcp_port import LOOPBACK
@@ -37,7 +41,7 @@ OF_BOTH: Final = ("event_dispatcher", "credential_provider")
 OF_TCP: Final = ("socket_keepalive", "socket_keepalive_options", "socket_type")
 
 
-class TcpConnection(QuickSocketConnection, redis.Connection):
+class TcpConnection(QuickSocketConnection, connection.Connection):
     pass
 
 
@@ -53,15 +57,15 @@ class AsyncConnection(QuickAsyncConnection):
             return await super().can_read_destructive() is not False  # type: ignore[misc]
 
 
-class AsyncTcpConnection(AsyncConnection, redis.asyncio.Connection):
+class AsyncTcpConnection(AsyncConnection, async_connection.Connection):
     pass
 
 
-class AsyncUnixConnection(AsyncConnection, redis.asyncio.UnixDomainSocketConnection):
+class AsyncUnixConnection(AsyncConnection, async_connection.UnixDomainSocketConnection):
     pass
 
 
-class UnixConnection(QuickSocketConnection, redis.UnixDomainSocketConnection):
+class UnixConnection(QuickSocketConnection, connection.UnixDomainSocketConnection):
     """A connection on a Unix socket.  It has a host and a port because redis-py's cache of replies needs both."""
 
     host = "localhost"
@@ -72,6 +76,7 @@ class Pool(QuickPool):
     handle: Handle
 
     def prepare_connection(self, *args: Any, **kwargs: Any) -> Any:
+        self.handle.note_use()
         failures = 0
         while True:
             try:
@@ -79,13 +84,14 @@ class Pool(QuickPool):
             except redis.ConnectionError as problem:
                 failures += 1
                 _raise_if_lasting(self.handle, problem, failures)
-            time.sleep(PAUSE_S)  # under gevent this lets the thread run that restarts the server
+            threads.pause(PAUSE_S)
 
 
 class AsyncPool(QuickAsyncPool):
     handle: Handle
 
     async def prepare_connection(self, *args: Any, **kwargs: Any) -> Any:
+        self.handle.note_use()
         failures = 0
         while True:
             try:
@@ -123,7 +129,7 @@ def _client_options(options: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in options.items() if name in OF_CLIENT or name in OF_BOTH}
 
 
-def _pool_options(membership: Membership, pool: type, connection: type, options: dict[str, Any]) -> dict[str, Any]:
+def _pool_options(membership: Membership, pool: type, kind: type, options: dict[str, Any]) -> dict[str, Any]:
     """Translate the options as `redis.Redis` does, so that an application can keep those that it has."""
     left_out = [*OF_CLIENT, *(OF_TCP if membership.socket_path else ())]
     if not options.get("ssl"):
@@ -141,7 +147,7 @@ def _pool_options(membership: Membership, pool: type, connection: type, options:
         from redis.maint_notifications import MaintNotificationsConfig
 
         settings["maint_notifications_config"] = MaintNotificationsConfig(enabled=False)
-    return {"connection_class": connection, **settings, **given}
+    return {"connection_class": kind, **settings, **given}
 
 
 @cache

@@ -14,7 +14,7 @@ from miniredis.embedded.channel import Greeting, Welcome
 from miniredis.embedded.launch import ROOT
 from miniredis.embedded.sockets import CONTROL, Sockets
 from miniredis.embedded.tcp_port import LOOPBACK
-from miniredis.operating_system import Feature
+from miniredis.operating_system import Feature, unpatched
 
 #: The pause before a lock or a connection is tried again.
 RETRY_S: Final = 0.005
@@ -39,7 +39,8 @@ def connect(folder: Folder, sockets: Sockets | None) -> tuple[socket.socket, str
 
 
 def connected(address: str | tuple[str, int]) -> socket.socket:
-    connection = socket.socket(operating_system.unix_family() if isinstance(address, str) else socket.AF_INET)
+    family = operating_system.unix_family() if isinstance(address, str) else socket.AF_INET
+    connection = unpatched.socket.socket(family)
     try:
         connection.settimeout(None)  # whatever the application has made the default
         connection.connect(address)

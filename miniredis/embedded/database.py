@@ -1,4 +1,8 @@
-"""`open` and the `Database` that it returns."""
+"""`open` and the `Database` that it returns.
+
+This module imports all that its functions need, redis-py too.  An import at the first use would fail while Python ends,
+and would hang a child that another thread forks meanwhile.
+"""
 
 from __future__ import annotations
 
@@ -6,13 +10,14 @@ import os
 import sys
 from contextlib import suppress
 from functools import cache
-from importlib import import_module
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
+from urllib.parse import quote
 from weakref import WeakSet, finalize
 
 from miniredis.data_folder.folder import Folder, Purpose
 from miniredis.embedded import places
+from miniredis.embedded.celery_scheme import register_scheme
 from miniredis.embedded.channel import WORKER_SUFFIX
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.handles import Handle
@@ -20,10 +25,14 @@ from miniredis.embedded.keywords import NO_SNAPSHOT, directives_of, opens_port
 from miniredis.embedded.membership import Membership
 from miniredis.embedded.tcp_port import LOOPBACK
 from miniredis.embedded.threads import log_warning
+from miniredis.private_names import late_thread_pools
 
-if TYPE_CHECKING:
+with late_thread_pools():  # redis-py 8 imports them
     import redis
     import redis.asyncio
+
+    from miniredis.embedded.backup import back_up
+    from miniredis.embedded.clients import new_async_client, new_client
 
 MAX_LINGER_S: Final = 365 * 24 * 3600
 
@@ -65,8 +74,7 @@ def open(
     given = directives_of(directives)
     handle = Handle(linger, bool(override))
     try:
-        # Importing redis takes half as long as the start of a server, and the first client needs it.
-        places.join(handle, name, given, readonly, meanwhile=_import_redis)
+        places.join(handle, name, given, readonly)
         membership = handle.membership
         if membership.welcome.warning:
             _warn_once(membership.welcome.warning)
@@ -99,11 +107,6 @@ def _open_again(name: str, temporary_path: str) -> Database:
     except BaseException:
         handle.abandon()
         raise
-
-
-def _import_redis() -> None:
-    with suppress(ImportError):
-        import_module("redis")
 
 
 class Database:
@@ -155,8 +158,6 @@ class Database:
 
         It stays valid as long as any process has the database open, also if the server is killed.
         """
-        from urllib.parse import quote  # not at the top: it would delay the start of the server
-
         membership = self._open_handle().membership
         self._detach_finalizer()
         password = quote(membership.welcome.password, safe="", errors="surrogateescape")
@@ -164,8 +165,6 @@ class Database:
         if not membership.socket_path:
             return f"redis://{login}{LOOPBACK}:{membership.welcome.port}/0"
         if "celery" in sys.modules:
-            from miniredis.embedded.celery_scheme import register_scheme
-
             register_scheme()
         return f"unix://{login}{quote(membership.socket_path)}"
 
@@ -175,8 +174,6 @@ class Database:
         It waits for a server that restarts, but never sends a command twice: after a `ConnectionError` the command has
         run once or not at all.  `close` closes its connections.
         """
-        from miniredis.embedded.clients import new_client
-
         client = new_client(self._open_handle(), options)
         self._pools.add(client.connection_pool)
         self._keep_alive_with(client.connection_pool)
@@ -184,8 +181,6 @@ class Database:
 
     def async_client(self, **options: Any) -> redis.asyncio.Redis:
         """A client of redis-py for asyncio; see `client`.  The caller closes it, in the event loop that used it."""
-        from miniredis.embedded.clients import new_async_client
-
         client = new_async_client(self._open_handle(), options)
         self._keep_alive_with(client.connection_pool)
         return client
@@ -203,8 +198,6 @@ class Database:
         The backup has the data of one moment during this call.  Raises `OSError`, such as `FileExistsError`, and the
         errors of redis-py; ValueError for a path that names no folder.
         """
-        from miniredis.embedded.backup import back_up
-
         try:
             target = places.name_of(path)
         except OpenError as problem:
@@ -232,6 +225,7 @@ class Database:
     def _open_handle(self) -> Handle:
         if not self._handle.is_open:
             raise ValueError(f"the database {self.path} is closed")
+        self._handle.note_use()
         return self._handle
 
     def __enter__(self) -> Database:

@@ -6,15 +6,14 @@ Any other process, or a later `open` of this one, may use the folder meanwhile.
 from __future__ import annotations
 
 import os
-import time
 from contextlib import suppress
 from typing import Final
 
 from miniredis.data_folder.folder import SLOW_CLOSE_NOTE, Folder
 from miniredis.embedded.control import RETRY_S
 from miniredis.embedded.sockets import Sockets
-from miniredis.embedded.threads import warn_later
-from miniredis.operating_system import LockMode, sharing
+from miniredis.embedded.threads import warn_later, write_error
+from miniredis.operating_system import LockMode, sharing, unpatched
 
 #: The longest time that an exiting process waits for the server to stop.  After that, the server goes on alone.
 MAX_EXIT_WAIT_S: Final = 60
@@ -26,10 +25,10 @@ KILLED: Final = (
 
 def await_stop(folder: Folder, most_s: float = float("inf")) -> None:
     """Wait while the folder has a server but no users."""
-    deadline = time.monotonic() + most_s
+    deadline = unpatched.clock.monotonic() + most_s
     with suppress(OSError):  # the folder was deleted
-        while folder.has_server() and not folder.has_users() and time.monotonic() < deadline:
-            time.sleep(RETRY_S)
+        while folder.has_server() and not folder.has_users() and unpatched.clock.monotonic() < deadline:
+            unpatched.clock.sleep(RETRY_S)
 
 
 def failed_save(folder: Folder) -> str:
@@ -55,7 +54,7 @@ def report_save(folder: Folder) -> None:
 def report_save_at_exit(folder: Folder) -> None:
     await_stop(folder, MAX_EXIT_WAIT_S)
     if failure := failed_save(folder):
-        os.write(2, os.fsencode(f"miniredis: {failure}\n"))
+        write_error(failure)
 
 
 def remove_sockets(folder: Folder, sockets: Sockets | None) -> None:

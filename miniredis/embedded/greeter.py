@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
@@ -42,11 +41,7 @@ class Greeter:
             self.sockets.keep_urls_of_0_3()
 
     def greet(
-        self,
-        greeting: Greeting,
-        launch: Launch | None,
-        meanwhile: Callable[[], object] | None,
-        port: TcpPort | None = None,
+        self, greeting: Greeting, launch: Launch | None, port: TcpPort | None = None
     ) -> tuple[Welcome, TcpPort | None]:
         """Greet the server, and return its welcome and the TCP port that it sends, if any.
 
@@ -64,7 +59,7 @@ class Greeter:
                 raise OpenError(":memory:", DATA_LOST)
             if starts == MAX_SILENT_STARTS:
                 break
-            if start_server(self._folder, launch, meanwhile):
+            if start_server(self._folder, launch):
                 starts, launch = starts + 1, launch._replace(knows_secrets=True)
         raise OpenError(self._folder.path, f"its server ends at the start; see {LOG_FILE}")
 

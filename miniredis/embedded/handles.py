@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import socket
 import sys
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -16,7 +15,7 @@ from miniredis.embedded.claims import Use
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.membership import Membership
 from miniredis.embedded.tcp_port import LOOPBACK, TcpPort
-from miniredis.operating_system import sharing
+from miniredis.operating_system import after_fork_in_child
 
 #: How long to wait until the process that has the TCP port has given it to a new server.
 PORT_WAIT_S: Final = 30
@@ -40,15 +39,13 @@ class Handle:
     def is_open(self) -> bool:
         return self._use is not None and not self._use.has_ended
 
-    def join(
-        self, folder: Folder, purpose: Purpose, keywords: Directives, meanwhile: Callable[[], object] | None = None
-    ) -> None:
-        """Wait until a server answers; `meanwhile` is called if one has to start.  Raises `OpenError`."""
+    def join(self, folder: Folder, purpose: Purpose, keywords: Directives) -> None:
+        """Wait until a server answers.  Raises `OpenError`."""
         use = self._new_use(keywords)
         while True:
             self.membership = _memberships.setdefault(folder.path, Membership(folder, purpose, _forget))
             self._use = use
-            if self._run(partial(self.membership.join, use, meanwhile)):
+            if self._run(partial(self.membership.join, use)):
                 return
 
     def close(self) -> None:
@@ -56,9 +53,11 @@ class Handle:
 
         Raises `OSError` if it could not save, or was killed before it had.
         """
-        if threads.is_within_step():
+        if (use := self._use) is None or self._has_left:
+            return
+        if threads.is_within_step() or self.membership.is_stuck():
             self.abandon()
-        elif (use := self._use) is not None and not self._has_left:
+        else:
             use.has_ended = True
             threads.run_shielded(partial(self._leave, use))
 
@@ -75,10 +74,17 @@ class Handle:
             if use.claim is not None:  # a `join` that is under way notices `has_ended` itself
                 self.membership.abandon(use)
 
+    def note_use(self) -> None:
+        """Log pending warnings, and let a forked child watch the server from now on.  This does not wait."""
+        threads.log_warnings()
+        if self.membership.is_inherited():
+            _tend_in_background(self.membership)
+
     def revive(self) -> None:
         """Start the next server, if one is needed and no thread of this process would do it."""
         if not self.membership.is_watched():
             self._run(self.membership.tend)
+        threads.log_warnings()
 
     def connect_client(self) -> socket.socket:
         """A new connection for commands.  Raises `OSError`."""
@@ -89,7 +95,7 @@ class Handle:
             self.revive()
             if membership.failure is not None:
                 break
-            time.sleep(control.RETRY_S)
+            threads.pause(control.RETRY_S)
         raise ConnectionRefusedError(str(membership.failure or "the server cannot be reached"))
 
     def tcp_url(self) -> str:
@@ -112,7 +118,7 @@ class Handle:
         for _ in range(round(PORT_WAIT_S / PORT_RETRY_S)):
             if port := self._run(self.membership.open_port):
                 return port
-            time.sleep(PORT_RETRY_S)
+            threads.pause(PORT_RETRY_S)
         cause = "a process that has it open does not pass its TCP port to the new server; it may be stopped"
         raise OpenError(self.membership.folder.path, cause)
 
@@ -120,6 +126,8 @@ class Handle:
         if threads.is_within_step():
             cause = "a destructor or a signal handler has interrupted miniredis in this thread"
             raise OpenError(self.membership.folder.path, cause)
+        if self.membership.is_stuck():
+            raise OpenError(self.membership.folder.path, "Python is ending, and has stopped a thread of miniredis")
         return threads.run_shielded(step)
 
 
@@ -151,14 +159,24 @@ def _forget(membership: Membership) -> None:
         del _memberships[membership.folder.path]
 
 
+def _tend_in_background(membership: Membership) -> None:
+    threads.start(partial(threads.run_unattended, membership.tend))
+
+
 def _after_fork() -> None:
     for membership in list(_memberships.values()):
         membership.after_fork()
+
+
+def _start_worker() -> None:
+    """The master of uWSGI has no thread, so each worker watches the server, even one that uses only a URL."""
+    for membership in list(_memberships.values()):
+        _tend_in_background(membership)
 
 
 #: The path of a folder -> its membership.  This keeps a database open when the application has dropped its `Database`
 #: and uses only a URL.
 _memberships: Final[dict[str, Membership]] = {}
 _exit: Final = Exit(_memberships)
-sharing.after_fork(_after_fork)
-uwsgi_host.after_fork_of_worker(_after_fork)
+after_fork_in_child(_after_fork)
+uwsgi_host.after_fork_of_worker(_start_worker)

@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import socket
 import sys
-from collections.abc import Callable
 from contextlib import closing
 from typing import Final
 
@@ -26,22 +25,15 @@ NOT_INHERITED: Final = ("PYTHONINSPECT", "PYTHONWARNINGS", "PYTHONDEVMODE", "PYT
 ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 
-def start_server(
-    folder: Folder,
-    launch: channel.Launch,
-    meanwhile: Callable[[], object] | None = None,
-    older: socket.socket | None = None,
-) -> bool:
+def start_server(folder: Folder, launch: channel.Launch, older: socket.socket | None = None) -> bool:
     """Start a server, and wait until it is ready, was killed, or has found another server.
 
-    Returns whether it got the server's lock.  `meanwhile` is called while it starts.  `older` is a connection to a
-    server that it shall replace.  Raises `OSError`, and `OpenError` if the server reports a failure.
+    Returns whether it got the server's lock.  `older` is a connection to a server that it shall replace.
+    Raises `OSError`, and `OpenError` if the server reports a failure.
     """
     arguments = [_interpreter(folder), "-P", "-m", SERVER_MODULE, folder.path]
     lines: list[bytes] = []
     with closing(Orphan(arguments, _environment(launch), None if older is None else older.fileno())) as server:
-        if meanwhile is not None:
-            meanwhile()
         for line in server.error_lines():
             lines.append(line.rstrip())
             if lines[-1] == channel.READY:

@@ -9,8 +9,11 @@ each starts a server.  One of these gets the server's lock, and all processes co
                  └──> LOST, CLOSED
 
 One lock guards a membership, and is held for the whole of a change, also while a server starts.  A fork does not wait
-for it.  The lock is free in the child, and `_adopt` makes a valid state of whatever the parent was doing.  The child
-shares the users' lock and the connections, which end when the last process has closed them.
+for it, and the lock is free in the child.
+
+A forked child shares the users' lock and the claims, so it counts as a user from the start.  Most children only call
+`exec`, so a child has no thread and no connection until it uses the database.  Its first change calls `_adopt`, which
+makes a valid state of whatever the parent was doing.
 """
 
 from __future__ import annotations
@@ -34,7 +37,7 @@ from miniredis.embedded.keywords import WITHHELD
 from miniredis.embedded.launch import start_server
 from miniredis.embedded.sockets import CLIENTS, Sockets
 from miniredis.embedded.tcp_port import TcpPort, open_port
-from miniredis.embedded.threads import StepLock, log_warnings, warn_later
+from miniredis.embedded.threads import StepLock, warn_later
 from miniredis.embedded.users_lock import UsersLock
 from miniredis.embedded.watcher import Watcher
 
@@ -122,16 +125,21 @@ class Membership:
         """Whether a thread of this process will start the next server."""
         return self._watcher is not None and self._watcher.is_running()
 
+    def is_inherited(self) -> bool:
+        """Whether this process is a forked child that has not used the database yet."""
+        return self._pid != os.getpid()
+
+    def is_stuck(self) -> bool:
+        """Whether Python has frozen a thread in the middle of a change, so that no other change can begin."""
+        return self._lock.is_stuck()
+
     # -- changes
 
-    def join(self, use: Use, meanwhile: Callable[[], object] | None) -> bool:
-        """Wait until a server has accepted the use; False if that needs a new membership.  Raises `OpenError`.
-
-        `meanwhile` is called if a server has to start.
-        """
+    def join(self, use: Use) -> bool:
+        """Wait until a server has accepted the use; False if that needs a new membership.  Raises `OpenError`."""
         made = self.folder.missing_folders()
         try:
-            return self._change(partial(self._join, use, meanwhile))
+            return self._change(partial(self._join, use))
         except (OpenError, OSError) as problem:
             if self.state is State.CLOSED:
                 departure.remove_sockets(self.folder, self.sockets)
@@ -175,12 +183,19 @@ class Membership:
             except OSError as problem:
                 warn_later(str(problem))
         self._change(self._refresh)
-        log_warnings()  # so that the cause is in the log when a client gets its error
         self._change(self._turn_away)
 
     def after_fork(self) -> None:
-        """Start the child's watcher.  Without this call, the child's first change does that."""
-        self._change(lambda: None)
+        """Close what a child without a thread must not keep.  This neither waits nor locks.
+
+        Such a child would not pass the TCP port to the next server, and nobody else could bind it.  The connection may
+        carry a copy of the port.
+        """
+        self._forget_threads()
+        if self.state in (State.SERVED, State.FAILED):
+            self._become(State.CONNECTING)
+        self._set_connection(None)
+        self._close_port()
 
     def open_port(self) -> TcpPort | None:
         """Open the TCP port.  Raises `OpenError`.
@@ -198,7 +213,7 @@ class Membership:
 
         This takes no lock: Python has frozen all other threads, and one of them may hold the lock.
         """
-        if self._connection is not None and self._users_lock.is_in_folder():
+        if self._was_served and self.failure is None and self._users_lock.is_in_folder():
             self._users_lock.release()
             self._disconnect()
             if self.purpose is Purpose.STORAGE:
@@ -209,7 +224,7 @@ class Membership:
     def _change(self, step: Callable[[], T]) -> T:
         def run() -> T:
             try:
-                if self._pid != os.getpid():
+                if self.is_inherited():
                     self._adopt()
                 return step()
             finally:
@@ -236,6 +251,14 @@ class Membership:
 
     def _settle(self) -> None:
         """Finish a change, however it has ended.  This does not wait."""
+        self._drop_unfinished()
+        if self.state in (State.LOST, State.CLOSED):
+            self._on_end(self)
+        elif self.state is not State.NEW:
+            self._keep_watch()
+        self._assert_state()
+
+    def _drop_unfinished(self) -> None:
         if self._joining is not None:
             self._claims.remove(self._joining)
             self._joining = None
@@ -245,11 +268,6 @@ class Membership:
         self._claims.drop_unused()
         if not self._claims and self.state not in (State.NEW, State.CLOSED):
             self._release(State.CLOSED)
-        if self.state in (State.LOST, State.CLOSED):
-            self._on_end(self)
-        elif self.state is not State.NEW:
-            self._keep_watch()
-        self._assert_state()
 
     def _keep_watch(self) -> None:
         with suppress(OSError):  # no descriptor is free, so clients call `tend`
@@ -262,11 +280,17 @@ class Membership:
     def _adopt(self) -> None:
         """Continue in a forked child.  The change that another thread of the parent was making does not go on here."""
         self._pid = os.getpid()
-        if self._watcher is not None:
-            self._watcher.close()
-            self._watcher = None
+        self._forget_threads()  # a fork in C does not call `after_fork`
+        self._drop_unfinished()
+        if self.welcome.tcp_port and self._tcp_port is None and self._users_lock.is_in_folder():
+            with suppress(OSError):  # `db.tcp_url` tries again, and raises the error
+                self._tcp_port = open_port(self.folder)  # if the port is still open, the server sends a copy
+
+    def _forget_threads(self) -> None:
+        watcher, self._watcher = self._watcher, None
+        if watcher is not None:
+            watcher.close()
         self._greeter.leave_to_parent()
-        self._settle()
 
     def _release(self, state: State, failure: OpenError | None = None) -> None:
         if self.state is not State.LOST:
@@ -280,7 +304,9 @@ class Membership:
 
     # -- steps, which hold the lock
 
-    def _join(self, use: Use, meanwhile: Callable[[], object] | None) -> bool:
+    def _join(self, use: Use) -> bool:
+        if use.claim is not None:  # the parent of this process has just finished the step
+            return True
         self._refresh()
         if self.state in (State.LOST, State.CLOSED):
             return False
@@ -293,13 +319,13 @@ class Membership:
         self._joining = use
         try:
             if use.keywords or use.linger_s is not None:
-                self._give_keywords(use, meanwhile)
+                self._give_keywords(use)
         except OpenError:
             if self._claims and self.state is State.CONNECTING:
                 self._reconnect()  # the other uses go on with the old keywords
             raise
         self._claims.add(use, self._greeter.take())
-        self._refresh(meanwhile)
+        self._refresh()
         if self.failure is not None:
             raise OpenError(self.failure.path, self.failure.cause)
         self._joining = None
@@ -328,12 +354,12 @@ class Membership:
             with suppress(OSError):  # the server makes new sockets if these are gone
                 self.sockets.renew()
 
-    def _refresh(self, meanwhile: Callable[[], object] | None = None) -> None:
+    def _refresh(self) -> None:
         """Greet the server again if it has ended or has news.  `failure` has the outcome."""
         self._check_folder()
         has_news = self._connection is not None and is_readable([self._connection], 0)
         if has_news or self.state in (State.CONNECTING, State.FAILED):
-            self._reconnect(meanwhile)
+            self._reconnect()
 
     def _open_port(self) -> TcpPort | None:
         self._check_folder()
@@ -376,16 +402,16 @@ class Membership:
 
     # -- the server
 
-    def _give_keywords(self, use: Use, meanwhile: Callable[[], object] | None) -> None:
+    def _give_keywords(self, use: Use) -> None:
         """Send the keywords of a use to the server.  Raises `OpenError` and `OSError`.
 
         The connection stays with the greeter, from which the caller takes it.
         """
         greeting = Greeting(use.keywords, linger_s=use.linger_s, overrides=use.overrides)
-        welcome = self._greeter.greet(greeting, self._launch(use), meanwhile)[0]
+        welcome = self._greeter.greet(greeting, self._launch(use))[0]
         if use.overrides and welcome.refusal.startswith(ALREADY_OPEN):
             self._end_server()
-            welcome = self._greeter.greet(greeting, self._launch(use, is_restart=True), meanwhile)[0]
+            welcome = self._greeter.greet(greeting, self._launch(use, is_restart=True))[0]
         self._demand(welcome)
         if use.overrides:
             self._claims.override(use.keywords)
@@ -407,7 +433,7 @@ class Membership:
         self._users_lock.acquire()
         self._demand(welcome or Welcome())
 
-    def _reconnect(self, meanwhile: Callable[[], object] | None = None) -> None:
+    def _reconnect(self) -> None:
         """Greet the server again, or the next server.
 
         `failure` has the outcome afterwards.  An earlier failure stays there until the outcome is known.
@@ -416,7 +442,7 @@ class Membership:
             self._become(State.CONNECTING)
         try:
             self._users_lock.acquire()
-            self._connect(meanwhile)
+            self._connect()
         except OpenError as problem:
             self._fail(problem)
         except OSError as problem:
@@ -443,16 +469,16 @@ class Membership:
         if self.state is State.FAILED and (port := self.served_port()):
             port.turn_away()
 
-    def _connect(self, meanwhile: Callable[[], object] | None) -> None:
+    def _connect(self) -> None:
         """Give the server all claims and the TCP port.  Raises `OpenError` and `OSError`."""
         greet = self._greeter.greet
         for _ in range(MAX_GREETINGS):
             greeting = Greeting(is_returning=self._was_served, server_id=self.welcome.server_id)
             for claim in self._claims.unknown_to_server():
-                self._demand(greet(greeting._replace(directives=claim.keywords), self._launch(), meanwhile)[0])
+                self._demand(greet(greeting._replace(directives=claim.keywords), self._launch())[0])
                 claim.connect(self._greeter.take())
             greeting = greeting._replace(linger_s=self._linger_s, takes_news=True, has_workers=self.has_workers)
-            self._follow(*greet(greeting, self._launch(), meanwhile, self._tcp_port))
+            self._follow(*greet(greeting, self._launch(), self._tcp_port))
             if self.has_workers and not self.welcome.knows_workers:
                 self._replace_older_server("db.worker_url")
             elif self._tcp_port is None or self.welcome.tcp_port:

@@ -8,11 +8,13 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Callable
 from contextlib import suppress
+from tempfile import mkdtemp
 from typing import Final
 
+from miniredis.data_folder.copying import has_broken_link
 from miniredis.data_folder.folder import Directives, Folder, Purpose
+from miniredis.embedded.copies import copy_data, names_with_data
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.greeter import DATA_LOST
 from miniredis.embedded.handles import Handle
@@ -48,31 +50,21 @@ def name_of(path: str | os.PathLike[str]) -> str:
         raise OpenError(given, cause_of(problem)) from problem
 
 
-def join(
-    handle: Handle, name: str, directives: Directives, readonly: bool, meanwhile: Callable[[], object] | None = None
-) -> None:
+def join(handle: Handle, name: str, directives: Directives, readonly: bool) -> None:
     """Open the database that `name_of` has named.  Raises `OpenError`."""
     if name != MEMORY and not readonly:
         folder = Folder(name)
-        handle.join(folder, folder.purpose(), directives, meanwhile)
+        handle.join(folder, folder.purpose(), directives)
     elif name == MEMORY and readonly:
         raise OpenError(name, "it starts empty, so it cannot be read-only")
     else:
         try:
-            _join_temporary(handle, name, directives, meanwhile)
+            _join_temporary(handle, name, directives)
         except OSError as problem:
             raise OpenError(name, cause_of(problem)) from problem
 
 
-def _join_temporary(
-    handle: Handle, name: str, directives: Directives, meanwhile: Callable[[], object] | None, starts: int = 0
-) -> None:
-    # Imported here: most programs do not need these modules, and importing them takes milliseconds.
-    from tempfile import mkdtemp
-
-    from miniredis.data_folder.copying import has_broken_link
-    from miniredis.embedded.copies import copy_data, names_with_data
-
+def _join_temporary(handle: Handle, name: str, directives: Directives, starts: int = 0) -> None:
     folder = Folder(os.path.realpath(mkdtemp(prefix="miniredis-")))
     try:
         folder.create()
@@ -85,12 +77,12 @@ def _join_temporary(
             folder.set_purpose(Purpose.READING)
             directives = directives | names_with_data(name, directives)
             defaults |= copy_data(name, folder.path, directives, may_refer=starts < STARTS_WITH_LINKS)
-        handle.join(folder, folder.purpose(), {**defaults, **directives}, meanwhile)
+        handle.join(folder, folder.purpose(), {**defaults, **directives})
     except BaseException as problem:
         is_outrun = isinstance(problem, OpenError) and starts < STARTS_WITH_LINKS and has_broken_link(folder.path)
         folder.delete()
         if is_outrun:
-            _join_temporary(handle, name, directives, meanwhile, starts + 1)
+            _join_temporary(handle, name, directives, starts + 1)
             return
         if isinstance(problem, OpenError):
             raise OpenError(name, problem.cause.replace(folder.path, name)) from None

@@ -19,7 +19,7 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 
 from miniredis.data_folder.folder import Folder
-from miniredis.operating_system import LockMode, sharing
+from miniredis.operating_system import LockMode, sharing, unpatched
 
 LOOPBACK: Final = "127.0.0.1"
 #: The ports to choose from.  They are below the ports that systems give to outgoing connections, so that a port is
@@ -50,7 +50,7 @@ class TcpPort(NamedTuple):
 
     def new_socket(self) -> socket.socket:
         """One more copy of the listening socket.  Raises `OSError`."""
-        listening = socket.socket(fileno=os.dup(self.listening))
+        listening = unpatched.socket.socket(fileno=os.dup(self.listening))
         listening.setblocking(False)  # noqa: FBT003
         return listening
 
@@ -59,7 +59,7 @@ class TcpPort(NamedTuple):
 
         In a container with a network of its own it cannot.  The port number is free there, so binding it succeeds.
         """
-        with suppress(OSError), socket.socket() as probe:
+        with suppress(OSError), unpatched.socket.socket() as probe:
             probe.bind((LOOPBACK, self.number))
             return False
         return True
@@ -112,7 +112,7 @@ def received_port(number: int, secret: str, descriptors: Sequence[int]) -> TcpPo
 
 def close_all(descriptors: Sequence[int]) -> None:
     for descriptor in descriptors:
-        os.close(descriptor)
+        unpatched.os.close(descriptor)
 
 
 def _last_url(folder: Folder) -> tuple[int, str]:
@@ -129,7 +129,7 @@ def _last_url(folder: Folder) -> tuple[int, str]:
 
 def _listen(number: int) -> socket.socket | None:
     with suppress(OSError):
-        listening = socket.create_server((LOOPBACK, number), backlog=socket.SOMAXCONN)
+        listening = unpatched.socket.create_server((LOOPBACK, number), backlog=socket.SOMAXCONN)
         listening.setblocking(False)  # noqa: FBT003
         return listening
     return None

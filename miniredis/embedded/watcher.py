@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import socket
-import threading
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
 from miniredis.embedded import threads
 from miniredis.embedded.channel import READ_BYTES, is_readable
+from miniredis.operating_system import unpatched
 
 #: The pauses between attempts while there is no connection because restarts fail.  The last pause repeats.
 BACKOFF_S: Final = (0.1, 0.5, 1.0, 2.0, 5.0)
@@ -26,9 +26,9 @@ class Watcher:
         self._connection = connection
         self._pid = os.getpid()
         self._is_stopped = False
-        self._thread: threading.Thread | None = None
+        self._thread: threads.Thread | None = None
         #: A pair of sockets that ends the sleep: a byte that is sent to `_bell` makes `_alarm` readable.
-        self._bell, self._alarm = socket.socketpair()
+        self._bell, self._alarm = unpatched.socket.socketpair()
         self._bell.setblocking(False)  # noqa: FBT003
 
     def start(self) -> None:
@@ -37,11 +37,7 @@ class Watcher:
             self.close()
 
     def is_running(self) -> bool:
-        """Whether the thread runs in this process.
-
-        The process ID is compared because, after a fork in C, Python believes that the parent's threads still run.
-        """
-        return self._pid == os.getpid() and self._thread is not None and self._thread.is_alive()
+        return self._thread is not None and self._thread.is_running()
 
     def watch(self, connection: socket.socket | None) -> None:
         """Sleep on this connection from now on.
@@ -64,7 +60,7 @@ class Watcher:
 
     def join(self) -> None:
         """Wait for the end of the thread, after `stop`."""
-        if self.is_running() and self._thread is not None and self._thread is not threading.current_thread():
+        if self._thread is not None:
             self._thread.join()
 
     def close(self) -> None:
@@ -82,13 +78,10 @@ class Watcher:
                 else:
                     is_readable([self._alarm], BACKOFF_S[min(failures, len(BACKOFF_S) - 1)])
                     failures += 1
-                is_woken = is_readable([self._alarm], 0)
-                if self._pid != os.getpid():  # gevent's threads survive a fork
-                    return
-                if is_woken:
+                if is_readable([self._alarm], 0):
                     self._alarm.recv(READ_BYTES)
                 if self._is_stopped:
                     return
-                threads.run_here(self._on_wake)
+                threads.run_unattended(self._on_wake)
         finally:
             self.close()

@@ -7,19 +7,17 @@ of a pipe.  That rules out `subprocess`, which waits for the end of one; it is u
 from __future__ import annotations
 
 import os
-import selectors
 import signal
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import Final
 
+from miniredis.operating_system import unpatched
 from miniredis.operating_system.files import descriptor_bound
-from miniredis.operating_system.sockets import new_selector
 
 if sys.platform != "win32":
     import fcntl
-    import posix  # gevent replaces the functions of `os` by ones that work only in the main thread
 
 READ_BYTES: Final = 1 << 16
 #: How often a reader checks that a silent program still runs.
@@ -49,7 +47,7 @@ class Orphan:
     def error_lines(self) -> Iterator[bytes]:
         """The lines of the program's standard error, until the program has closed it or has ended."""
         rest = b""
-        while self._has_output() and (data := os.read(self._pipe, READ_BYTES)):
+        while self._has_output() and (data := unpatched.os.read(self._pipe, READ_BYTES)):
             *lines, rest = (rest + data).split(b"\n")
             yield from lines
         yield rest
@@ -60,14 +58,12 @@ class Orphan:
 
     def _has_output(self) -> bool:
         if sys.platform != "win32":
-            with new_selector() as selector:
-                selector.register(self._pipe, selectors.EVENT_READ)
-                while not selector.select(CHECK_S):
-                    _reap_adopted()
-                    try:
-                        os.killpg(self._group, 0)
-                    except OSError:
-                        return bool(selector.select(0))
+            while not unpatched.await_input([self._pipe], CHECK_S):
+                _reap_adopted()
+                try:
+                    os.killpg(self._group, 0)
+                except OSError:
+                    return unpatched.await_input([self._pipe], 0)
         return True
 
 
@@ -107,17 +103,18 @@ else:
                     actions.append((os.POSIX_SPAWN_DUP2, copy, target))
             # Blocked until the program has left the terminal's session.  Not all builds of Python have `setsid=True`.
             blocked = (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP, signal.SIGTSTP, signal.SIGTERM)
-            pid = posix.posix_spawn(arguments[0], [*arguments], environment, file_actions=actions, setsigmask=blocked)
+            spawn = unpatched.os.posix_spawn
+            pid = spawn(arguments[0], [*arguments], environment, file_actions=actions, setsigmask=blocked)
         _groups.add(pid)
         with suppress(ChildProcessError):  # the application collects all its children itself
-            posix.waitpid(pid, 0)
+            unpatched.os.waitpid(pid, 0)
         _reap_adopted()
         return pid
 
     def _reap_adopted() -> None:
         for group in list(_groups):
             try:
-                while posix.waitpid(-group, os.WNOHANG)[0]:
+                while unpatched.os.waitpid(-group, os.WNOHANG)[0]:
                     pass
             except ChildProcessError:
                 _groups.discard(group)

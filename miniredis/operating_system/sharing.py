@@ -10,9 +10,9 @@ import errno
 import os
 import stat
 import sys
-from collections.abc import Callable
 from contextlib import suppress
 
+from miniredis.operating_system import unpatched
 from miniredis.operating_system.locks import LockMode, try_lock
 
 if sys.platform == "win32":
@@ -29,7 +29,7 @@ def lock_file(path: str, mode: LockMode) -> int | None:
     if sys.platform == "win32":
         return win32.open_denying(path, is_exclusive=mode is LockMode.EXCLUSIVE)
     else:
-        return _locked(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), mode)
+        return _locked(unpatched.os.open(path, os.O_RDWR | os.O_CREAT, 0o600), mode)
 
 
 def unlock_file(descriptor: int) -> None:
@@ -106,9 +106,3 @@ def foreign_owner(path: str) -> int | None:
     else:
         owner = os.stat(path).st_uid
         return None if owner in (0, os.geteuid()) or _has_fixed_owner(path) else owner
-
-
-def after_fork(in_child: Callable[[], object]) -> None:
-    """Call this in each child that Python forks."""
-    if sys.platform != "win32":
-        os.register_at_fork(after_in_child=in_child)

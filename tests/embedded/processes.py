@@ -6,12 +6,14 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
 
 import miniredis
 from miniredis.data_folder.folder import Folder
+from miniredis.operating_system import unpatched
 
 #: The folder with the package under test.
 LIBRARY = str(Path(miniredis.__file__).parent.parent)
@@ -40,6 +42,23 @@ def eventually(condition: Callable[[], object]) -> None:
             return
         time.sleep(0.01)
     raise AssertionError("it did not happen")
+
+
+def pass_on_thread_hooks(patched: Callable[[object, str, object], None] = setattr) -> None:
+    """Let the threads of miniredis run the hooks of `threading`, by which coverage and `Steps` see their code."""
+    start = unpatched.thread.start_new_thread
+
+    def run(work: Callable[..., object], arguments: tuple[object, ...]) -> None:
+        sys.settrace(threading.gettrace())
+        sys.setprofile(threading.getprofile())
+        work(*arguments)
+
+    patched(unpatched.thread, "start_new_thread", lambda *call: start(run, call))
+
+
+def thread_count() -> int:
+    """Also of threads that `threading` does not know."""
+    return len(sys._current_frames())
 
 
 def server_pid(db: miniredis.Database) -> int:

@@ -12,6 +12,7 @@ import socket
 import stat
 import sys
 import threading
+from operator import le
 from pathlib import Path
 from urllib.request import urlopen
 
@@ -19,7 +20,7 @@ import pytest
 import redis
 
 import miniredis
-from embedded.processes import eventually, has_ended, is_served, kill_server, output_of, server_pid
+from embedded.processes import eventually, has_ended, is_served, kill_server, output_of, server_pid, thread_count
 from miniredis import operating_system
 from miniredis.embedded.keywords import directives_of
 
@@ -115,12 +116,12 @@ def test_a_pickled_database_opens_the_same_path(shared: miniredis.Database) -> N
 
 def test_opening_a_path_again_takes_no_thread_and_no_descriptor(shared: miniredis.Database) -> None:
     def taken() -> tuple[int, int]:
-        return threading.active_count(), len(os.listdir("/dev/fd"))
+        return thread_count(), len(os.listdir("/dev/fd"))
 
     gc.collect()  # the clients of other tests
     before = taken()
     copies = [pickle.loads(pickle.dumps(shared)) for _ in range(20)]
-    assert taken() == before
+    eventually(lambda: all(map(le, taken(), before)))  # the thread of the last step may still be ending
     for copy in copies:
         copy.close()
         copy.close()

@@ -9,11 +9,8 @@ import signal
 import socket
 import stat
 import subprocess
-import sys
-import threading
 from collections.abc import Iterator
 from pathlib import Path
-from types import SimpleNamespace
 from unittest.mock import Mock
 from urllib.parse import urlsplit
 
@@ -32,7 +29,8 @@ from embedded.processes import (
     start_program,
 )
 from miniredis import operating_system
-from miniredis.embedded import channel, uwsgi_host
+from miniredis.embedded import channel
+from miniredis.operating_system import unpatched
 from miniredis.remote.blocking import BlockingClient
 from miniredis.resp.errors import ReplyError
 
@@ -189,7 +187,9 @@ def test_the_url_stays_after_the_last_close_unless_it_may_have_leaked(tmp_path: 
 
 
 @pytest.mark.slow
-def test_clients_get_an_error_while_no_server_can_start(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_clients_get_an_error_while_no_server_can_start(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, capfd: pytest.CaptureFixture[str]
+) -> None:
     with miniredis.open(tmp_path) as db, redis.from_url(db.tcp_url, socket_timeout=60) as client:
         manifest = tmp_path / "appendonlydir" / "appendonly.aof.manifest"
         text = manifest.read_text()
@@ -197,7 +197,8 @@ def test_clients_get_an_error_while_no_server_can_start(tmp_path: Path, caplog: 
         kill_server(db)
         with pytest.raises(redis.ConnectionError):
             client.ping()
-        assert "manifest" in caplog.text and not is_free(db.tcp_url)
+        assert "manifest" in capfd.readouterr().err and not caplog.text
+        assert not is_free(db.tcp_url) and "manifest" in caplog.text
         manifest.write_text(text)
         eventually(lambda: db._membership.failure is None)
         assert client.ping()
@@ -250,7 +251,7 @@ def test_a_server_of_an_older_release_is_replaced(tmp_path: Path, monkeypatch: p
 
 @pytest.mark.medium
 def test_without_threads_a_client_starts_the_next_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(threading.Thread, "start", Mock(side_effect=RuntimeError("can't start new thread")))
+    monkeypatch.setattr(unpatched.thread, "start_new_thread", Mock(side_effect=RuntimeError("can't start new thread")))
     with miniredis.open(tmp_path) as db:
         client = db.client()
         client.set("key", 1)
@@ -281,41 +282,32 @@ def test_a_process_that_was_forked_in_c_starts_the_next_server(tmp_path: Path) -
     assert output_of(FORKED_IN_C, tmp_path) == "True\n"
 
 
-def test_the_hook_for_workers_of_uwsgi_keeps_that_of_the_application(monkeypatch: pytest.MonkeyPatch) -> None:
-    calls = []
-    uwsgi = SimpleNamespace(post_fork_hook=lambda: calls.append("application"))
-    monkeypatch.setitem(sys.modules, "uwsgi", uwsgi)
-    uwsgi_host.after_fork_of_worker(lambda: calls.append("miniredis"))
-    uwsgi.post_fork_hook()
-    assert calls == ["application", "miniredis"]
-
-
-UNDER_UWSGI = """
-import ctypes, os, signal, sys, threading, types
-uwsgi = sys.modules["uwsgi"] = types.SimpleNamespace(worker_id=lambda: 0, mule_id=lambda: 0)
-started, start = [], threading.Thread.start
-threading.Thread.start = lambda thread: (started.append(thread), start(thread))
-import miniredis, redis
-db = miniredis.open(sys.argv[1], hz=20)
-url, first = db.tcp_url, db.client().info()["process_id"]
-print("threads of the master:", len(started), flush=True)
-if sys.argv[2] == "with a master" and ctypes.PyDLL(None).fork():
-    os.wait()
-else:
-    uwsgi.worker_id = lambda: 1
-    uwsgi.post_fork_hook()
-    os.kill(first, signal.SIGKILL)
-    while True:
-        try:
-            print("restarted:", redis.from_url(url, socket_timeout=None).info()["process_id"] != first, flush=True)
-            os._exit(0)
-        except redis.ConnectionError:
-            pass
+FORKED_WITH_A_URL = """
+import os, sys, time, miniredis, redis
+db = miniredis.open(sys.argv[1])
+url, (reading, writing) = db.tcp_url, os.pipe()
+if not os.fork():
+    os.close(writing)
+    os.read(reading, 1)
+    db.client().set("key", 1)
+    print(redis.from_url(url).get("key"), flush=True)
+    sys.exit()
+pid = db.client().info()["process_id"]
+db.close()
+assert redis.from_url(url).info()["process_id"] == pid
+os.kill(pid, 9)
+while db._membership.folder.has_server() or os.path.exists(f"/proc/{pid}/fd/0"):
+    time.sleep(0.001)
+if sys.argv[2] == "parent":
+    with miniredis.open(sys.argv[1]) as again:
+        assert again.tcp_url == url
+os.close(writing)
+sys.exit(os.wait()[1])
 """
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("mode", ["with a master", "as its own worker"])
-def test_only_the_workers_of_uwsgi_have_threads(tmp_path: Path, mode: str) -> None:
-    """A thread that waits for the interpreter's lock at a fork in C hangs the child."""
-    assert output_of(UNDER_UWSGI, tmp_path, mode) == "threads of the master: 0\nrestarted: True\n"
+@pytest.mark.parametrize("first", ["parent", "child"])
+def test_an_idle_child_counts_as_a_user_and_does_not_block_the_port(tmp_path: Path, first: str) -> None:
+    assert output_of(FORKED_WITH_A_URL, tmp_path, first) == "b'1'\n"
+    assert not is_served(tmp_path)

@@ -15,6 +15,7 @@ from contextlib import suppress
 import pytest
 
 from miniredis import operating_system
+from miniredis.operating_system import unpatched
 
 Identity = tuple[int, int]
 
@@ -37,6 +38,7 @@ class FileRules:
         self._real = {name: getattr(os, name) for name in ("open", "replace", "unlink", "fdatasync") if name in dir(os)}
         for name in self._real:
             monkeypatch.setattr(os, name, getattr(self, name))
+        monkeypatch.setattr(unpatched.os, "open", self.open)
         monkeypatch.setattr(operating_system, "REPLACES_OPEN_FILES", False)
 
     def _descriptors(self, identity: Identity | None) -> list[int]:

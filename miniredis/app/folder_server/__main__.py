@@ -16,7 +16,7 @@ from miniredis.operating_system import orphans
 
 
 def main() -> None:
-    orphans.become_orphan()  # before most imports: the application waits for this, and then imports redis-py
+    orphans.become_orphan()  # before most imports: signals are blocked until then
     gc.disable()  # the imports leave hardly any garbage
     from miniredis.app.folder_server.succession import succeed
     from miniredis.data_folder.folder import Folder

@@ -26,13 +26,13 @@ import redis
 import miniredis
 from embedded.interleavings.plan import Plan
 from embedded.interleavings.steps import Steps
-from embedded.processes import eventually
+from embedded.processes import eventually, thread_count
 
 PATIENCE_S = 200
 #: About the number of steps of an `open` that restarts the server, of a `close`, and of a server's start.
 STEPS = {"open": 260, "close": 70, "server": 45}
 #: Imported first, since a child cannot import a module that another thread was importing at the fork.
-MODULES = ("miniredis.embedded.database", "miniredis.embedded.clients", "encodings.idna", "shutil", "subprocess")
+MODULES = ("miniredis.embedded.database", "encodings.idna")
 
 
 class Actor:
@@ -188,7 +188,7 @@ class Actor:
             for name in os.listdir("/proc/self/fd"):
                 with suppress(OSError):
                     files.append(os.readlink(f"/proc/self/fd/{name}"))
-            return threading.active_count() == 1 and not any(str(self.plan.folder) in file for file in files)
+            return thread_count() == 1 and not any(str(self.plan.folder) in file for file in files)
 
         eventually(is_released)
 
@@ -222,8 +222,9 @@ class Actor:
                 with suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
         else:
-            # Another thread forks while this one is at its step.  A handler of the fork may wait for the step's end.
-            forking = threading.Thread(target=self.fork, args=[fault == "fork", step % 3 == 0 and self.name != "0"])
+            # Another thread forks while this one is at its step.
+            is_idle = step % 3 == 0 and self.name != "0"
+            forking = threading.Thread(target=self.fork, args=[fault == "fork", is_idle], daemon=False)
             forking.start()
             forking.join(1)
 

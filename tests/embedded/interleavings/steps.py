@@ -16,6 +16,7 @@ from random import Random
 from types import FrameType
 
 import miniredis
+from embedded.processes import pass_on_thread_hooks
 
 PACKAGE = os.path.dirname(miniredis.__file__)
 EMBEDDED = os.path.join(PACKAGE, "embedded")
@@ -37,6 +38,7 @@ class Steps:
         self._is_interruptible = False
         signal.signal(signal.SIGINT, self._on_signal)
         threading.setprofile(self._step)
+        pass_on_thread_hooks()
 
     def arm(self, number: int, fault: Callable[[], None]) -> None:
         """For the main thread."""
@@ -50,7 +52,7 @@ class Steps:
         return not fault
 
     def interrupt(self) -> None:
-        if threading.current_thread() is threading.main_thread():
+        if threading.get_ident() == threading.main_thread().ident:
             raise KeyboardInterrupt
         signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
         time.sleep(0.002)  # so the main thread mostly goes on before this one
