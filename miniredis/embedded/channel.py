@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import json
 import socket
+from collections.abc import Sequence
 from typing import Final, NamedTuple, TypeVar
 
 from miniredis import operating_system
@@ -66,6 +67,8 @@ class Launch(NamedTuple):
     overrides: bool = False
     #: The keywords for which the previous server has stepped down.  They override the keywords from all other sources.
     replacing: Directives = NO_DIRECTIVES
+    #: The names in `directives` that only an unfinished `open` has given.
+    unaccepted: Sequence[str] = ()
     #: The password of an older server that shall be replaced.  Standard input is then a connection to that server.
     older_password: str | None = None
 
@@ -122,6 +125,8 @@ class Welcome(NamedTuple):
     console_port: int = 0
     #: Whether the server knows `db.worker_url`.  Servers of release 0.7 and older do not.
     knows_workers: bool = False
+    #: Says which files of a closed folder have got other names.  Only the first greeting with `overrides` gets it.
+    renaming: str = ""
 
 
 Message = TypeVar("Message", Launch, Greeting, Welcome)

@@ -34,6 +34,8 @@ class Use:
         self.linger_s = linger_s
         self.overrides = overrides
         self.claim: Claim | None = None
+        #: `Welcome.renaming`, for the caller.
+        self.renaming = ""
         #: Set when the handle of this use is closed, or its `open` was interrupted.  It is set without a lock.
         self.has_ended = False
 

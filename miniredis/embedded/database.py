@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
+import warnings
 from contextlib import suppress
 from functools import cache
 from types import TracebackType
@@ -78,6 +79,8 @@ def open(
         membership = handle.membership
         if membership.welcome.warning:
             _warn_once(membership.welcome.warning)
+        if handle.renaming:
+            warnings.warn(f"{name}: {handle.renaming}", stacklevel=2)
         database = Database(membership, name, handle=handle)
         if membership.purpose is not Purpose.STORAGE and not opens_port(given):
             database._finalizer = finalize(database, handle.abandon)

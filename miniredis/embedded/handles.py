@@ -39,6 +39,11 @@ class Handle:
     def is_open(self) -> bool:
         return self._use is not None and not self._use.has_ended
 
+    @property
+    def renaming(self) -> str:
+        """The warning for the caller of `join` if the files of a closed folder have got other names; else empty."""
+        return "" if self._use is None else self._use.renaming
+
     def join(self, folder: Folder, purpose: Purpose, keywords: Directives) -> None:
         """Wait until a server answers.  Raises `OpenError`."""
         use = self._new_use(keywords)

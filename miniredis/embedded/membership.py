@@ -415,6 +415,7 @@ class Membership:
         self._demand(welcome)
         if use.overrides:
             self._claims.override(use.keywords)
+            use.renaming = welcome.renaming
         self.welcome = self.welcome._replace(secrets=welcome.secrets)
         self._linger_s = self._linger_s if use.linger_s is None else use.linger_s
 
@@ -523,14 +524,16 @@ class Membership:
         if self._was_served and self.purpose is Purpose.MEMORY:  # an empty database would hide the loss
             return None
         given = {} if use is None else use.keywords
+        accepted = {**self._inherited, **self._claims.keywords(), **self.welcome.secrets}
         return Launch(
-            {**given, **self._inherited, **self._claims.keywords(), **self.welcome.secrets},
+            given | accepted,
             sockets=[],
             takes_lock=True,
             outside=None if self.sockets is None else self.sockets.outside,
             knows_secrets=self._was_served,
             overrides=use is not None and use.overrides,
             replacing=given if is_restart else {},
+            unaccepted=[name for name in given if name not in accepted],
         )
 
     def _demand(self, welcome: Welcome) -> None:

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import re
+import signal
+import warnings
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 import miniredis
-from embedded.processes import eventually, is_served, server_pid
+from embedded.processes import HOLDER, eventually, has_ended, is_served, server_pid, start_program
+from miniredis.app.folder_server import takeover
 from miniredis.app.folder_server.name_change import NameChange
 from miniredis.app.folder_server.settings import Settings, Unusable
 from miniredis.data_folder.disk import Disk
@@ -176,6 +181,62 @@ def test_the_data_follows_other_names_with_linger_and_for_a_reader(tmp_path: Pat
         with miniredis.open(tmp_path, linger=0, override=True, **OWN):
             assert db.client().get("key") == b"1"
     assert sorted(os.listdir(tmp_path)) == [".miniredis", "log", "miniredis.log", "shop.rdb"]
+
+
+@pytest.mark.slow
+def test_a_warning_names_the_files_of_a_closed_folder_that_an_override_moves(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path, override=True, **OWN) as db:
+        db.client().set("key", 1)
+    with pytest.warns(UserWarning, match=r"under dbfilename='shop\.rdb', appenddirname='log' has moved") as seen:
+        db = miniredis.open(tmp_path, override=True, dbfilename="new.rdb", appenddirname="new")
+    with db, warnings.catch_warnings(action="error"):
+        assert (db.client().get("key"), [each.filename for each in seen]) == (b"1", [__file__])
+        miniredis.open(tmp_path, override=True, dbfilename="new.rdb").close()
+        miniredis.open(tmp_path, override=True, **OWN).close()
+
+
+@pytest.mark.slow
+def test_a_refused_override_changes_nothing_although_it_has_started_the_server(tmp_path: Path) -> None:
+    with start_program(HOLDER, tmp_path) as other:
+        other.stdout.readline()
+        with miniredis.open(tmp_path) as db:
+            pid = server_pid(db)
+        try:
+            other.send_signal(signal.SIGSTOP)  # so it cannot start the next server
+            os.waitpid(other.pid, os.WUNTRACED)
+            os.kill(pid, signal.SIGKILL)
+            eventually(lambda: has_ended(pid))
+            with pytest.raises(miniredis.OpenError, match="close the database in all other processes"):
+                miniredis.open(tmp_path, override=True, maxmemory="1gb", databases=20, requirepass="secret", **OWN)
+            with miniredis.open(tmp_path) as db:
+                found = db.client().config_get("maxmemory", "databases", "requirepass", "dbfilename")
+        finally:
+            other.kill()
+    assert found == {"maxmemory": "0", "databases": "16", "requirepass": "", "dbfilename": "dump.rdb"}
+    eventually(lambda: not is_served(tmp_path))
+
+
+def test_after_a_kill_at_the_commit_of_an_override_the_next_server_has_all_of_it(tmp_path: Path) -> None:
+    put(tmp_path, FILES)
+    start(tmp_path, how="restart", maxmemory=2, **OWN)
+    (folder := Folder(str(tmp_path))).keep_keywords(old := directives_of({"maxmemory": 1, "dbfilename": "dump.rdb"}))
+    assert Settings(folder, Launch(old, [])).keywords == directives_of({"maxmemory": 2, "dbfilename": "shop.rdb"})
+
+
+def test_a_start_that_is_repeated_after_a_kill_keeps_its_password(tmp_path: Path) -> None:
+    put(tmp_path, {})
+    launch = Launch(given := directives_of({"requirepass": "secret", "hz": 20}), [], unaccepted=list(given))
+    Settings(Folder(str(tmp_path)), launch).keep()
+    assert Settings(Folder(str(tmp_path)), launch).keywords == given
+
+
+def test_without_hard_links_an_older_server_stays_and_the_error_has_the_remedy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    put(tmp_path, {})
+    monkeypatch.setattr(os, "link", Mock(side_effect=PermissionError(errno.EPERM, "Operation not permitted")))
+    with pytest.raises(OSError, match=r"older release.*not permitted.*end all processes"):
+        takeover._succeed(Folder(str(tmp_path)), shut_down=lambda: pytest.fail("the server was stopped"))
 
 
 def block_saves(db: miniredis.Database) -> Path:

@@ -40,7 +40,7 @@ PAUSE_BETWEEN_LOOKS_S: Final = 0.01
 
 
 class Members:
-    """`port` is the loopback port for clients, or 0.
+    """`port` is the loopback port for clients, or 0.  `renaming` is for `Welcome.renaming`.
 
     In the reactor, `on_leave` is called when a process has left, and `retire` when another server has to start.  That
     gets the keywords that will override the present ones, or None after the last close, and returns why it has failed.
@@ -56,7 +56,9 @@ class Members:
         retire: Callable[[Directives | None], str],
         backups: FolderBackups,
         secret_ports: SecretPorts,
+        renaming: str,
     ) -> None:
+        self._renaming = renaming
         self._id = os.urandom(8).hex()
         self._secret_ports = secret_ports
         self._backups = backups
@@ -169,6 +171,8 @@ class Members:
                 self._known_secrets[connection] = welcome.secrets
                 if self._tcp_port is None:
                     self._awaiting_port.add(connection)
+            if greeting.overrides:
+                welcome, self._renaming = welcome._replace(renaming=self._renaming), ""
             channel.send(connection, welcome, self._tcp_port if greeting.takes_news else None)
 
     def _present_welcome(self) -> Welcome:

@@ -38,6 +38,8 @@ class NameChange:
         self._launch = launch
         self._folder = settings.folder
         self._wanted = FileNames.of(settings.remembered | settings.keywords)
+        #: The warning for the application if the data of a closed folder gets other names; otherwise empty.
+        self.renaming = ""
 
     def begin(self) -> None:
         folder, wanted, present = self._folder, self._wanted, FileNames.of(self._settings.remembered)
@@ -45,16 +47,19 @@ class NameChange:
         # A restart changes the names of the data that is open.  In a closed folder, names can also select other data.
         old = present if self._launch.replacing and wanted != present else left_behind(folder, present, wanted)
         if old is not None and not self._launch.overrides and not wanted.data_files(folder):
-            differing = zip(names.FILE_NAMES, old, wanted, strict=True)
-            keywords = ", ".join(f"{directive}={name!r}" for directive, name, new in differing if name != new)
             raise Unusable(
-                f"it would be empty, since its data is under {keywords}. Pass that, or pass override=True to give "
-                "the data the new names. A second database needs another folder"
+                f"it would be empty, since its data is under {_differences(old, wanted)}. Pass that, or pass "
+                "override=True to give the data the new names. A second database needs another folder"
             )
         known = read_names(folder).served
         served = list(dict.fromkeys([wanted, *(each for each in (present, *known) if each.data_files(folder))]))
         if old is not None:
             self._link(old, NameRecord(served, [old, wanted]))
+            if not self._launch.replacing:
+                self.renaming = (
+                    f"the data under {_differences(old, wanted)} has moved to {_differences(wanted, old)}. "
+                    "A second database needs another folder"
+                )
         elif served != (known or [FileNames.of({})]):
             with suppress(OSError):  # the disk is full, and the record only guards against lost settings
                 write_names(folder, NameRecord(served, []))
@@ -104,6 +109,12 @@ class NameChange:
         for parent in filter(os.path.isdir, (os.path.dirname(prefixes[0]), folder.path)):
             disk.sync_folder(parent)
         write_names(folder, NameRecord([each for each in record.served if each != unused], []))
+
+
+def _differences(own: FileNames, other: FileNames) -> str:
+    """The keywords for those names of `own` that `other` does not have."""
+    differing = zip(names.FILE_NAMES, own, other, strict=True)
+    return ", ".join(f"{directive}={name!r}" for directive, name, others in differing if name != others)
 
 
 def _pairs(folder: Folder, own: FileNames, other: FileNames, needs_manifest: bool = True) -> list[tuple[str, str]]:

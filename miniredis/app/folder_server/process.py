@@ -167,6 +167,7 @@ class EmbeddedProcess(ServerProcess):
             self._retire,
             self._backups,
             ports,
+            self._name_change.renaming,
         )
         for control in controls:
             self._members.start(control)

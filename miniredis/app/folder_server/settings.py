@@ -60,13 +60,9 @@ class Settings:
 
     def __init__(self, folder: Folder, launch: Launch) -> None:
         self.folder = folder
-        #: The keywords in effect.
-        self.keywords: Directives = {**launch.directives, **(kept := folder.kept_keywords())}
-        self.keywords.pop(WITHHELD, None)
         self.remembered = remembered(folder)
-        if folder.has_kept_keywords():  # the database is open, so only a restart can change the names of its files
-            present = FileNames.of(kept | self.remembered).directives()
-            self.keywords |= {name: lines for name, lines in present.items() if name in self.keywords}
+        #: The keywords in effect.
+        self.keywords = self._present(launch) if folder.has_kept_keywords() else dict(launch.directives)
         self.keywords |= launch.replacing
         #: The password of the loopback ports; empty with Unix sockets.
         self.secret = "" if launch.sockets else self._secret()
@@ -75,6 +71,19 @@ class Settings:
             directives["requirepass"] = [[self.secret]]
         self.config = _configuration(directives)
         self.config.assign("dir", os.fsencode(folder.path))
+
+    def _present(self, launch: Launch) -> Directives:
+        """The keywords of a database that is open, and whose server has ended.
+
+        A new `open` adds none here: its greeting passes them to `add`, which applies all or none.  The remembered ones
+        come from settings.json, because the previous server may have been killed after it had replaced only that file.
+        """
+        kept = self.folder.kept_keywords()
+        withheld = {name for names in kept.pop(WITHHELD, []) for name in names}
+        unaccepted = set(launch.unaccepted) - withheld
+        keywords = {name: lines for name, lines in launch.directives.items() if name not in unaccepted} | kept
+        lasting = self.remembered | FileNames.of(kept | self.remembered).directives()
+        return {name: lasting.get(name, lines) for name, lines in keywords.items()}
 
     def has_password(self) -> bool:
         """Whether `db.url` has a password.  One that only CONFIG SET gave is not part of it."""

@@ -64,7 +64,13 @@ def take_over(folder: Folder, sockets: Sockets, password: str, control: socket.s
 
 def _succeed(folder: Folder, shut_down: Callable[[], None]) -> int | None:
     folder.remove(OLD_LOCK)
-    os.link(folder.file(LOCK), folder.file(OLD_LOCK))
+    try:
+        os.link(folder.file(LOCK), folder.file(OLD_LOCK))
+    except OSError as problem:
+        raise OSError(
+            f"its server is of an older release, and cannot be replaced without a hard link ({problem.strerror}); "
+            "end all processes that have it open first"
+        ) from problem
     if (lock := sharing.lock_file(folder.file(NEXT_LOCK), LockMode.EXCLUSIVE)) is None:
         return None
     try:
