@@ -1,12 +1,14 @@
 """One reactor in a thread, shared by all servers of the process whose tests use blocking clients.
 
 It is not the global reactor, which stays free for pytest-twisted, trial or the tested program.  The thread is a daemon
-thread, which ends with the process; a forked child starts a new one.
+thread, which ends with the process; a forked child starts a new one.  Python freezes the thread before it calls the
+last destructors, so nothing waits for it from then on.
 """
 
 from __future__ import annotations
 
 import os
+import sys
 import threading
 from collections.abc import Callable
 from typing import Any, Final
@@ -19,6 +21,7 @@ from miniredis.testing.real_threads import real_module, real_threads
 
 #: No call to the reactor takes longer, unless something hangs.
 LONGEST_S: Final = 60.0
+NOT_RUNNING: Final = "the thread of the server does not run while Python ends, or in a forked child"
 
 _lock = threading.Lock()
 _background: Background | None = None
@@ -41,11 +44,17 @@ class Background:
     def _run(self) -> None:
         self.reactor.run(installSignalHandlers=False)
 
+    def is_running(self) -> bool:
+        """False in a forked child, and while Python ends."""
+        return self.process_id == os.getpid() and not sys.is_finalizing()
+
     def call(self, function: Callable[[], Any], timeout_s: float = LONGEST_S) -> Any:
         """Run `function` in the reactor's thread; return its result or raise its exception.
 
         If the result is a Deferred, wait for it.
         """
+        if not self.is_running():
+            raise RuntimeError(NOT_RUNNING)
         if self._threading.current_thread() is self.thread:
             raise RuntimeError("a call from the server's own thread would wait forever")
         results: list[object] = []
@@ -71,7 +80,9 @@ class Background:
 def background() -> Background:
     """The background reactor of this process, started at its first use."""
     global _background
+    if sys.is_finalizing():
+        raise RuntimeError(NOT_RUNNING)
     with _lock:
-        if _background is None or _background.process_id != os.getpid():
+        if _background is None or not _background.is_running():
             _background = Background()
         return _background

@@ -194,7 +194,10 @@ class MiniRedis:
         if self.mode == "memory":
             client = redis.Redis(connection_pool=self.connection_pool(**options))
         else:
+            from miniredis.testing.thread_clients import refuse_late_commands
+
             client = redis.Redis(host=self.host, port=self.port, **self._with_defaults(options))
+            refuse_late_commands(client.connection_pool)
         self._clients.append(client)
         return client
 
@@ -236,7 +239,10 @@ class MiniRedis:
         else:
             import redis
 
+            from miniredis.testing.thread_clients import refuse_late_commands
+
             pool = redis.ConnectionPool(host=self.host, port=self.port, **options)
+            refuse_late_commands(pool)
         self._clients.append(pool)
         return pool
 

@@ -155,7 +155,8 @@ class ThreadStage(ReactorStage):
         self._background.call(partial(super().start, then))
 
     def stop(self) -> None:
-        self._background.call(super().stop)
+        if self._background.is_running():
+            self._background.call(super().stop)
 
     def call(self, function: Callable[[], Any]) -> Any:
         call = super().call

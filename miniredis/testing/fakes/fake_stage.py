@@ -11,6 +11,7 @@ Keys that would have expired during a skipped wait are deleted.
 
 from __future__ import annotations
 
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -74,6 +75,8 @@ class FakeStage(MemoryStage):
 
     def others_may_act(self) -> bool:
         """Whether another thread or greenlet exists; one that waits now may send something afterwards."""
+        if sys.is_finalizing():
+            return False
         mine = threading.get_ident()
         others = [each for each in threading.enumerate() if each.ident != mine]
         return are_threads_patched() or any(not each.name.startswith(IDLE_THREADS) for each in others)

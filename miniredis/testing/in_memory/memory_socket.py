@@ -46,6 +46,7 @@ class MemorySocket:
 
     @uninterrupted
     def sendall(self, data: bytes) -> None:
+        self._stage.refuse_if_stuck()
         with self._stage.lock:
             if self._stage.is_cut:
                 raise self._failure
@@ -58,6 +59,7 @@ class MemorySocket:
     def send_words(self, words: list[bytes]) -> None:
         """Run a request that has not been encoded."""
         stage = self._stage
+        stage.refuse_if_stuck()
         with stage.lock:
             if stage.is_cut:
                 raise self._failure
@@ -69,6 +71,7 @@ class MemorySocket:
 
     def recv(self, size: int, flags: int = 0) -> bytes:
         """Receive data, or wait for it.  With MSG_PEEK as `flags` clients check whether the connection is closed."""
+        self._stage.refuse_if_stuck()
         with self._stage.lock:
             if not self._wait(self._timeout_s):
                 if self._timeout_s == 0:

@@ -7,6 +7,7 @@ another thread (or greenlet, or task) could still send what the client waits for
 
 from __future__ import annotations
 
+import sys
 import threading
 from collections.abc import Callable
 from functools import cached_property
@@ -106,13 +107,28 @@ class MemoryStage(Stage):
     def _upkeep(self) -> Upkeep:
         return Upkeep(self.engine, self.engine.own_session(ClientConnection()))
 
+    def is_stuck(self) -> bool:
+        """Whether Python is ending, and has frozen a thread that holds the lock."""
+        if not sys.is_finalizing():
+            return False
+        if is_free := self.lock.acquire(blocking=False):
+            self.lock.release()
+        return not is_free
+
+    def refuse_if_stuck(self) -> None:
+        if sys.is_finalizing() and self.is_stuck():
+            raise RuntimeError("Python is ending, and has stopped a thread in the middle of a command")
+
     def stop(self) -> None:
+        if self.is_stuck():
+            return
         with self.lock:
             for session in list(self.engine.clients.sessions.values()):
                 session.connection.close(abort=True)
                 self.engine.disconnect(session)
 
     def call(self, function: Callable[[], Any]) -> Any:
+        self.refuse_if_stuck()
         with self.lock:
             self.catch_up()
             result = function()
@@ -123,6 +139,7 @@ class MemoryStage(Stage):
 
     def advance(self, seconds: float) -> None:
         """Move the time forward, and delete expired keys at the end."""
+        self.refuse_if_stuck()
         with self.lock:
             self.server.advance(seconds)
             self.expiry.delete_expired()
@@ -153,6 +170,7 @@ class MemoryStage(Stage):
 
     @uninterrupted
     def connect(self) -> MemoryClient:
+        self.refuse_if_stuck()
         with self.lock:
             self._users.add(threading.get_ident())
             return self.server.connect()
@@ -160,7 +178,7 @@ class MemoryStage(Stage):
     @uninterrupted
     def disconnect(self, client: MemoryClient) -> None:
         """Close a connection.  The garbage collector calls this too, possibly while a command runs."""
-        if is_held_by_this_thread(self.lock):
+        if is_held_by_this_thread(self.lock) or self.is_stuck():
             self._abandoned.append(client)
             return
         with self.lock:
@@ -185,6 +203,8 @@ class MemoryStage(Stage):
 
     def others_may_act(self) -> bool:
         """Whether anything but the calling thread could send data to this server."""
+        if sys.is_finalizing():
+            return False
         if are_threads_patched():
             return True
         mine = threading.get_ident()
