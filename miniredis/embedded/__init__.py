@@ -9,7 +9,7 @@ leaves the application's process as it is.
     users_lock.py              the lock that keeps the server running; departure.py: what follows its release
     greeter.py, launch.py      reach the server, or start one; control.py and channel.py: the connection and messages
     watcher.py                 the thread that notices the server's end
-    threads.py                 keeps Ctrl-C away from all of this
+    threads.py                 keeps Ctrl-C and the application's code and locks away from all of this
 
 Why a process of its own.  A server in a thread of the first process shares the interpreter's lock with it, so one busy
 worker makes the others wait ten times as long for a SET.  Web servers also replace their workers all the time.  If the

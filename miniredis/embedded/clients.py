@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import inspect
+from contextlib import suppress
 from functools import cache
 from typing import Any, Final
 
@@ -27,6 +28,9 @@ from miniredis.embedded.tcp_port import LOOPBACK
 from miniredis.redis_py.client import QuickRedis
 from miniredis.redis_py.connections import QuickAsyncConnection, QuickSocketConnection
 from miniredis.redis_py.pools import QuickAsyncPool, QuickPool
+
+with suppress(ImportError):  # older versions do not have it
+    from redis import maint_notifications
 
 PAUSE_S: Final = 0.01
 #: The most attempts to connect while no reason for the missing server is known.  They take at least half a minute.
@@ -144,9 +148,7 @@ def _pool_options(membership: Membership, pool: type, kind: type, options: dict[
     if _has_maintenance_notifications(pool):
         # Maintenance notifications are for managed servers that move.  Some versions of redis-py fail with them on a
         # Unix socket.
-        from redis.maint_notifications import MaintNotificationsConfig
-
-        settings["maint_notifications_config"] = MaintNotificationsConfig(enabled=False)
+        settings["maint_notifications_config"] = maint_notifications.MaintNotificationsConfig(enabled=False)
     return {"connection_class": kind, **settings, **given}
 
 

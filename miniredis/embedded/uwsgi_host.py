@@ -25,14 +25,15 @@ def after_fork_of_worker(call: Callable[[], object]) -> None:
     uwsgi: Any = sys.modules.get("uwsgi")
     if uwsgi is None:
         return
-    # A later import of this module would replace our hook.  It raises a plain Exception if uWSGI has no master.
+    own = getattr(uwsgi, "post_fork_hook", None)
+    # This import replaces the hook, so it must not come after ours.  It raises a plain Exception without a master.
     with suppress(Exception):
         import_module("uwsgidecorators")
-    earlier = getattr(uwsgi, "post_fork_hook", None)
+    earlier = [each for each in dict.fromkeys([own, getattr(uwsgi, "post_fork_hook", None)]) if each is not None]
 
     def hook() -> None:
-        if earlier is not None:
-            earlier()
+        for each in earlier:
+            each()
         call()
 
     uwsgi.post_fork_hook = hook

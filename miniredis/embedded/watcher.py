@@ -27,14 +27,23 @@ class Watcher:
         self._pid = os.getpid()
         self._is_stopped = False
         self._thread: threads.Thread | None = None
+        self._starting = unpatched.thread.allocate_lock()
+        self._starting.acquire()
         #: A pair of sockets that ends the sleep: a byte that is sent to `_bell` makes `_alarm` readable.
         self._bell, self._alarm = unpatched.socket.socketpair()
         self._bell.setblocking(False)  # noqa: FBT003
 
     def start(self) -> None:
+        """Return when the thread has begun.
+
+        It then keeps the interpreter's lock until it sleeps.  If it still waited for that lock at a fork in C, the
+        child would hang.
+        """
         self._thread = threads.start(self._run)
         if self._thread is None:
             self.close()
+        else:
+            self._starting.acquire()
 
     def is_running(self) -> bool:
         return self._thread is not None and self._thread.is_running()
@@ -69,6 +78,7 @@ class Watcher:
         self._alarm.close()
 
     def _run(self) -> None:
+        self._starting.release()
         failures = 0
         try:
             while True:
