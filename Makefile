@@ -62,7 +62,7 @@ if-broken = $(shell cd $(1) 2>/dev/null && { test -x bin/python && { test ! -f p
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets counts
 .PHONY: broken marks clients serial waiting sanitizing computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs pages dist news newest lowest latest-python pins clean
-.PHONY: latest-compiled arm64 image mutants plants on-disk simulate help help-all format-c
+.PHONY: latest-hosts latest-compiled arm64 image mutants plants on-disk simulate help help-all format-c
 .PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
@@ -211,6 +211,7 @@ sanitizing:
 computing:
 	@nice -n 10 $(MAKE) types-windows
 	@nice -n 10 $(MAKE) compiled
+	@nice -n 10 $(MAKE) latest-hosts
 
 ### nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
 nightly:
@@ -398,6 +399,18 @@ latest-python:
 	@build/latest-python/bin/python tests/requirements.py quick > build/latest-python/wanted.txt
 	@$(call pip,build/latest-python/bin/python,install -r build/latest-python/wanted.txt)
 	@build/latest-python/bin/python $(TRIED) $(ARGS)
+
+HOSTING := build/latest-hosts/bin/python
+
+### latest-hosts: the tests of folders and of the fake on the newest Python, whose threads, forks and exit differ
+latest-hosts: build/latest-hosts/installed $(CLIENT_METHODS) $(TEST_VENV)/complete
+	@MAKEFLAGS= PYTHONPATH=. $(HOSTING) -P -m pytest --no-skips -q -p no:cacheprovider $(PARALLEL) \
+	tests/embedded tests/testing tests/test_private_names.py --ignore tests/embedded/test_web_servers.py $(ARGS)
+
+build/latest-hosts/installed: $(TEST_VENV)/installed
+	@test -x $(HOSTING) || $(PYTHON) tests/latest_python.py build/latest-hosts
+	@$(call install,$(HOSTING),uv -r build/requirements.txt)
+	@touch $@
 
 LATEST := build/latest-compiled/bin/python
 

@@ -44,6 +44,7 @@ ENVIRONMENTS = {
     "url-users": ["saq[redis]", "aiocache[redis]"],
     "valkey-glide": ["valkey-glide"],
     "walrus": ["walrus"],
+    "web-servers": ["gunicorn", "uwsgi", "gevent"],
 }
 NODE = ["bullmq", "ioredis"]
 

@@ -25,8 +25,8 @@ pytestmark = pytest.mark.slow
 
 PATH = os.pathsep.join([LIBRARY, str(Path(__file__).parents[1])])
 FIRST_SEED = int(os.environ.get("MINIREDIS_FIRST_SEED") or date.today().toordinal() * 1000)
-#: The first has overrides of all names with `linger`, and the second eight threads that meet.
-SEEDS = (18, 252)
+#: Overrides of all names with `linger`; eight threads that meet; forks and kills beside `:memory:`.
+SEEDS = (18, 252, 56)
 #: A seed whose plan has a log, all names of files, and no linger.
 SWEEP_SEED = 15
 
@@ -37,7 +37,7 @@ def play(plan: Plan, actors: list[list[object]], patience_s: int) -> None:
         programs = []
         for words in actors:
             command = [sys.executable, "-P", "-m", "embedded.interleavings.actor", plan.root, plan.seed, *words]
-            environment = {**ENVIRONMENT, "PYTHONPATH": PATH}
+            environment = {**ENVIRONMENT, "PYTHONPATH": PATH, "TMPDIR": str(plan.root)}
             program = subprocess.Popen(
                 list(map(str, command)), stderr=subprocess.PIPE, env=environment, process_group=0
             )
@@ -65,7 +65,7 @@ def signal_group(group: int, number: int) -> None:
 
 
 def check_at_rest(plan: Plan) -> None:
-    eventually(lambda: not plan.servers())
+    eventually(lambda: not plan.servers(with_temporary=True))
     with miniredis.open(plan.folder, **plan.keywords()) as db, db.client() as client:
         plan.check(client)
     assert len(list(plan.folder.glob("*/*.manifest"))) == plan.has_log

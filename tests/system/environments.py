@@ -38,7 +38,8 @@ def new_environment(folder: Path, *words: str | Path) -> None:
 def python_environment(name: str) -> Path:
     """The bin folder of the virtual environment that clients/NAME.txt describes."""
     pins = PINS / f"{name}.txt"
-    return _made(name, pins.read_text(), lambda folder: new_environment(folder, "-r", pins)) / "bin"
+    own = f"{name}-{sys.implementation.cache_tag}"  # CI runs two versions of Python
+    return _made(own, pins.read_text(), lambda folder: new_environment(folder, "-r", pins)) / "bin"
 
 
 def site_packages(name: str) -> Path:

@@ -42,6 +42,7 @@ class Actor:
         self._import_miniredis()
         self.steps = Steps(Random(f"{plan.seed} {name}"), pauses)
         self.held: list[miniredis.Database] = []
+        self.in_memory: list[miniredis.Database] = []
         self.together = threading.Barrier(plan.threads)
         self.numbers = itertools.count(1)
         #: The children that end by themselves.  Idle ones end after this process.
@@ -103,6 +104,14 @@ class Actor:
                 if not attempts_left:
                     raise
 
+    def open_memory(self) -> miniredis.Database:
+        return miniredis.open(":memory:")
+
+    def count(self, db: miniredis.Database, expected: int) -> None:
+        """No fault ends a server of `:memory:` once it is ready, so it must have all writes."""
+        with db.client() as client:
+            assert client.incr(f"count:{os.getpid()}") == expected
+
     def close(self, db: miniredis.Database) -> None:
         with suppress(ValueError):
             self.held.remove(db)
@@ -129,7 +138,11 @@ class Actor:
             return self.with_fault(fault, step, operation)[0]
 
         choices = Random(f"{self.plan.seed} {self.name}") if self.plan.threads_meet else random
-        for _ in range(self.plan.rounds):
+        if memory := self.plan.uses_memory and number < 2 and attempt("open", self.open_memory):
+            self.in_memory.append(memory)
+        for turn in range(self.plan.rounds):
+            if memory:
+                self.count(memory, turn + 1)
             if self.plan.threads_meet:
                 with suppress(threading.BrokenBarrierError):
                     self.together.wait()
@@ -141,6 +154,9 @@ class Actor:
                 attempt("close", partial(self.close, own.pop(random.randrange(len(own)))))
         for db in own:
             self.close(db)
+        if memory:
+            self.in_memory.remove(memory)
+            attempt("close", partial(self.close, memory))
 
     def run(self) -> None:
         threads = [
@@ -188,7 +204,7 @@ class Actor:
             for name in os.listdir("/proc/self/fd"):
                 with suppress(OSError):
                     files.append(os.readlink(f"/proc/self/fd/{name}"))
-            return thread_count() == 1 and not any(str(self.plan.folder) in file for file in files)
+            return thread_count() == 1 and not any(str(self.plan.root) in file for file in files)
 
         eventually(is_released)
 
@@ -248,6 +264,9 @@ class Actor:
         self.open("plain", Random(0))
         for db in list(self.held):
             self.use(db)
+            self.close(db)
+        for db in self.in_memory:
+            self.count(db, 1)
             self.close(db)
 
     def end_children(self) -> None:

@@ -35,6 +35,8 @@ class Plan:
         self.stays_open = random.random() < 0.3
         if self.stays_open:
             self.threads, self.rounds = self.threads * 2, self.rounds * 2
+        #: Whether each thread also has a `:memory:` database, whose data no other server could load.
+        self.uses_memory = random.random() < 0.5
 
     def __str__(self) -> str:
         return str(vars(self))
@@ -71,11 +73,12 @@ class Plan:
         else:
             assert found["databases"] == "16" and not any(found[name][0].isdigit() for name in self.names), found
 
-    def servers(self) -> list[int]:
-        """The IDs of the processes that serve the folder, or are about to."""
+    def servers(self, with_temporary: bool = False) -> list[int]:
+        """The IDs of the processes that serve the folder, or are about to.  Temporary folders are beside it."""
+        wanted = b"\0%b/" % bytes(self.root) if with_temporary else b"\0%b\0" % bytes(self.folder)
         found = []
         for name in filter(str.isdigit, os.listdir("/proc")):
             with suppress(OSError):
-                if Path("/proc", name, "cmdline").read_bytes().endswith(b"\0%b\0" % bytes(self.folder)):
+                if wanted in Path("/proc", name, "cmdline").read_bytes():
                     found.append(int(name))
         return found

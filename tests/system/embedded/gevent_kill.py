@@ -1,4 +1,4 @@
-"""Under gevent, where the thread that restarts the server is a greenlet, a kill is survived, also in a forked child."""
+"""Under gevent a kill of the server is survived, also in a forked child."""
 
 from gevent import monkey
 

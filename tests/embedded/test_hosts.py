@@ -1,0 +1,121 @@
+"""`miniredis.open` in programs that patch Python, hold locks, or are about to end."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from embedded.processes import is_served, run_python
+
+from system.environments import python_environment
+
+pytestmark = pytest.mark.slow
+
+USES = Path(__file__).with_name("hosts") / "uses.py"
+
+
+@pytest.mark.timeout(300)  # the first run installs
+@pytest.mark.parametrize("host", ["plain", "gevent", "eventlet", "late gevent"])
+def test_the_usual_uses(tmp_path: Path, host: str) -> None:
+    packages = next(python_environment("freezegun").parent.glob("lib/python*/site-packages"))
+    output = run_python(USES, host, folder=tmp_path, packages=packages)
+    assert output.endswith("use_memory\nexit\n") and "Traceback" not in output, output
+    assert not is_served(tmp_path / "data")
+    assert b"before-the-exit" in (tmp_path / "data" / "dump.rdb").read_bytes()
+
+
+STORE = """
+import miniredis
+def store():
+    with miniredis.open("data") as db:
+        db.client().set("stored", 1)
+"""
+PROGRAMS = {
+    "with the lock of logging": """
+import logging.config
+def new_handler():
+    store()
+    return logging.NullHandler()
+logging.config.dictConfig({"version": 1, "handlers": {"own": {"()": new_handler}}})
+""",
+    "with mocks": """
+from contextlib import ExitStack
+from unittest import mock
+with ExitStack() as stack:
+    names = "threading.Thread _thread.start_new_thread time.sleep select.poll socket.socket socket.socketpair"
+    import redis
+    mocks = [stack.enter_context(mock.patch(name)) for name in [*names.split(), "redis.Redis", "redis.Connection"]]
+    with miniredis.open("data") as db:
+        assert db.tcp_url
+    assert not any(each.called for each in mocks)
+store()
+""",
+    "after the main thread": """
+import threading
+def work():
+    threading.main_thread().join()
+    store()
+    from concurrent.futures import ThreadPoolExecutor
+    try:
+        ThreadPoolExecutor().submit(print, "a pool has started too late")
+    except RuntimeError:
+        pass
+threading.Thread(target=work).start()
+""",
+    "in an exit handler": """
+import atexit, threading
+atexit.register(store)
+""",
+    "in a generator at the exit": """
+def clients():
+    with miniredis.open("data") as db:
+        yield db.client()
+source = clients()
+next(source).set("stored", 1)
+""",
+    "in a destructor while a frozen thread is within a step": """
+import threading
+class Owner:
+    def __del__(self):
+        self.client.set("stored", 1)
+        self.db.close()
+owner = Owner()
+owner.db = miniredis.open("data")
+owner.client = owner.db.client()
+owner.client.ping()
+lock = owner.db._membership._lock
+threading.Thread(target=lock.run, args=[threading.Event().wait], daemon=True).start()
+while not lock._own().locked():
+    pass
+""",
+}
+
+
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_a_program_stores_its_key_and_ends_quietly(tmp_path: Path, name: str) -> None:
+    assert run_python("-c", STORE + PROGRAMS[name], folder=tmp_path) == ""
+    assert b"stored" in (tmp_path / "data" / "dump.rdb").read_bytes()
+
+
+FORKS_DURING_AN_OPEN = """
+from gevent import monkey; monkey.patch_all()
+import gevent, os, signal, warnings, miniredis
+warnings.simplefilter("ignore")
+db = miniredis.open("data")
+os.kill(server := db.client().info()["process_id"], signal.SIGSTOP)
+opening = gevent.spawn(miniredis.open, "data", hz=20)
+gevent.sleep(0)
+child = os.fork()
+os.kill(server, signal.SIGCONT)
+opening.get().client().incr("opens")
+if child:
+    os.waitpid(child, 0)
+    print(db.client().get("opens"))
+"""
+
+
+@pytest.mark.timeout(300)
+def test_a_greenlet_that_waits_for_its_open_at_a_fork_finishes_in_both_processes(tmp_path: Path) -> None:
+    packages = next(python_environment("freezegun").parent.glob("lib/python*/site-packages"))
+    assert run_python("-c", FORKS_DURING_AN_OPEN, folder=tmp_path, packages=packages) == "b'2'\n"
