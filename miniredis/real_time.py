@@ -22,14 +22,20 @@ def untouched(name: str) -> Any:
     """A copy of a module as it was before anybody replaced something in it."""
     present = importlib.import_module(name)
     found = find_spec(name)
-    if found is None or found.loader is None:
+    loader: Any = found and found.loader
+    if found is None or loader is None:
         return present
     copy: ModuleType = module_from_spec(found)
-    sys.modules[name] = copy  # its own code may look for it there
+    if (code := loader.get_code(name)) is None:  # it is written in C
+        loader.exec_module(copy)
+        return copy
+    # Its code may look for itself in `sys.modules`.  Under the usual name, other threads would import the copy.
+    copy.__name__ = f"{name}_{id(copy)}"
+    sys.modules[copy.__name__] = copy
     try:
-        found.loader.exec_module(copy)
+        exec(code, vars(copy))
     finally:
-        sys.modules[name] = present
+        del sys.modules[copy.__name__]
     return copy
 
 

@@ -11,8 +11,8 @@ import sys
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
+from miniredis import real_time
 from miniredis.operating_system.sockets import new_selector
-from miniredis.real_time import clock, untouched
 
 __all__ = ["await_input", "clock", "os", "socket", "thread"]
 
@@ -20,11 +20,13 @@ if TYPE_CHECKING:
     import _thread as thread
     import os
     import socket
+    import time as clock
 else:
-    thread, socket = untouched("_thread"), untouched("socket")
+    clock = real_time.clock
+    thread, socket = real_time.untouched("_thread"), real_time.untouched("socket")
     #: Only the system calls.  Patches go to the module `os`, which imports them from this one.
     os = __import__("nt" if sys.platform == "win32" else "posix")
-_select: Final = untouched("select")
+_select: Final = real_time.untouched("select")
 
 
 def await_input(descriptors: Iterable[int], timeout_s: float) -> bool:
