@@ -21,13 +21,14 @@ The messages are named tuples, since the import of `dataclasses` would delay the
 from __future__ import annotations
 
 import json
-import selectors
 import socket
+from collections.abc import Sequence
 from typing import Final, NamedTuple, TypeVar
 
 from miniredis import operating_system
 from miniredis.data_folder.folder import Directives
 from miniredis.embedded.tcp_port import TcpPort, close_all, received_port
+from miniredis.operating_system import unpatched
 
 MAX_MESSAGE_BYTES: Final = 1 << 20
 READ_BYTES: Final = 1 << 16
@@ -66,6 +67,8 @@ class Launch(NamedTuple):
     overrides: bool = False
     #: The keywords for which the previous server has stepped down.  They override the keywords from all other sources.
     replacing: Directives = NO_DIRECTIVES
+    #: The names in `directives` that only an unfinished `open` has given.
+    unaccepted: Sequence[str] = ()
     #: The password of an older server that shall be replaced.  Standard input is then a connection to that server.
     older_password: str | None = None
 
@@ -122,6 +125,8 @@ class Welcome(NamedTuple):
     console_port: int = 0
     #: Whether the server knows `db.worker_url`.  Servers of release 0.7 and older do not.
     knows_workers: bool = False
+    #: Says which files of a closed folder have got other names.  Only the first greeting with `overrides` gets it.
+    renaming: str = ""
 
 
 Message = TypeVar("Message", Launch, Greeting, Welcome)
@@ -166,11 +171,7 @@ def receive_with_port(connection: socket.socket, kind: type[Line]) -> tuple[Line
     received, descriptors = b"", list[int]()
     try:
         while not received.endswith(b"\n"):
-            try:
-                data, more = operating_system.receive_descriptors(connection, READ_BYTES, 2)
-            except BlockingIOError:  # eventlet does not wait in this call
-                is_readable([connection], 1)
-                continue
+            data, more = operating_system.receive_descriptors(connection, READ_BYTES, 2)
             received += data
             descriptors += more
             if not data or len(received) > MAX_MESSAGE_BYTES:
@@ -188,9 +189,6 @@ def receive_with_port(connection: socket.socket, kind: type[Line]) -> tuple[Line
 def is_readable(sockets: list[socket.socket], timeout_s: float) -> bool:
     """Wait until one of the sockets has data or has ended; False if the time has passed."""
     try:
-        with operating_system.new_selector() as selector:
-            for each in sockets:
-                selector.register(each, selectors.EVENT_READ)
-            return bool(selector.select(timeout_s))
+        return unpatched.await_input([each.fileno() for each in sockets], timeout_s)
     except (OSError, ValueError):  # a socket was closed
         return True
