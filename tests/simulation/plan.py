@@ -91,7 +91,7 @@ class Plan:
         #: A few at a time, so that data which passes one threshold does not always pass the next.
         own = world.chance("thresholds")
         self.thresholds = _some(own, thresholds.SMALL, own.choice([0.2, 0.5, 0.8]) * ("tiny" in self.features))
-        wanted = _some(own, directives.table(workload.constants), "tiny" in self.features)
+        wanted = _some(own, directives.table(workload.constants), 1)
         self.thresholds |= {
             path: wanted[name] for path in thresholds.SMALL for name in wanted if path.endswith(f".{name}")
         }

@@ -55,12 +55,13 @@ class Room:
         recent = [each for each in connection.requests if self.world.now - GUESSED_S < each.sent_s < since_s]
         return any(each.argv[0] == b"LPOP" and each.has_run for each in recent)
 
-    def _is_short(self, extra_bytes: int, share: float = 0) -> bool:
+    def _is_short(self, extra_bytes: int, share: float = 0, evicted_bytes: int = 0) -> bool:
         """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
         config, figures = self.engine.config, self.machine.info("persistence")
         memory = self.engine.memory.counted() + KEY_BYTES
         if config.int("hot-memory"):  # an eighth is kept for values, and clients take their room from those
-            largest = self.machine.store().largest.weight(even_if_cold=True)
+            # The store keeps room for its largest value, and has forgotten one that it has just evicted.
+            largest = max(self.machine.store().largest.weight(even_if_cold=True), evicted_bytes)
             memory += max(config.int("maxmemory") // 8, largest) - self.engine.clients.memory.total
             # hot_bytes counts the list of changed keys twice, since a checkpoint will copy it.  It also counts that of
             # an empty database, which used_memory does not.
@@ -115,7 +116,7 @@ class Room:
                 self.world.fail(f"{self.machine} evicts {key} against the policy {policy}", key)
             self.world.reach(f"{policy} evicts a key")
             largest = max(largest, database.table.memory_of(key))
-        if not self._is_short(3 * largest):
+        if not self._is_short(3 * largest, evicted_bytes=largest):
             self.world.fail(f"{self.machine} evicts more than it must: {len(places)} keys, {places[:3]}", places[0][1])
 
     def check_script(self, earlier: list, command, session) -> None:

@@ -39,6 +39,19 @@ class Producer(Writer):
         await self.follow(self.primary(), self.pipeline(" & ".join(["RPUSH <queue> <job>"] * 5)))
 
 
+class Archivist(Writer):
+    """Stores many keys once, and then deletes one now and then.  So old segments stay, with a few dead records."""
+
+    async def step(self) -> None:
+        self.calls.tag = "a"
+        if self.steps < 4:
+            words = [word for number in range(40) for word in (f"{{a}}archive:{40 * self.steps + number}", "<member>")]
+            await self.follow(self.primary(), [self.calls.fill(" ".join(["MSET", *words]))])
+        else:
+            verb = self.chance.choice([["DEL"], ["DEL"], ["PEXPIRE", 9_000_000], ["PERSIST"]])
+            await self.follow(self.primary(), [[verb[0], f"{{a}}archive:{self.chance.randrange(160)}", *verb[1:]]])
+
+
 class Reader(Writer):
     """Sends the reads of the workload to any server that runs, also to one whose role is changing."""
 
@@ -87,7 +100,7 @@ def clients_of(site) -> list[Client]:
     classes += [Flood] * ("flood" in features) + [BulkWriter] * ("bulk" in features)
     classes += [Searcher] * 3 * (site.plan.kinds.count("doc") > 1 and not wanted)
     classes += [SessionClient] * ("sessions" in features)
-    kinds = Writer, Consumer, Producer, Reader, StaleReader, SparseWriter, Searcher, SessionClient
+    kinds = Writer, Archivist, Consumer, Producer, Reader, StaleReader, SparseWriter, Searcher, SessionClient
     named = {each.__name__: each for each in kinds}
     classes += [named[site.chance.choice(name.split("|"))] for name in wanted or ["SparseWriter"] * site.is_cluster]
     return [
