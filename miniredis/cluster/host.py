@@ -210,7 +210,7 @@ class EngineEnvironment(Environment):
         replication, primary = self.engine.role.replication, self.view.myself.primary if self.view else None
         if replication is None or primary is None or replication.is_link_up():
             return True
-        heard_ms = max(replication.heard_ms(), primary.heard_ms + self.wall_offset_ms())
+        heard_ms = max(replication.heard_ms(), primary.heard_ms)
         return heard_ms <= replication.link_down_since_ms() + CLOSING_MS
 
     def history(self) -> bytes:
@@ -309,7 +309,7 @@ class EngineEnvironment(Environment):
         replication = self.engine.role.replication
         if replication is None:
             return 0
-        now_ms = self.engine.time.wall_ms()
+        now_ms = self.now_ms()
         if replication.is_link_up():
             return max(now_ms - replication.heard_ms(), 0)
         if not self._was_synced:

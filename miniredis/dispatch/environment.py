@@ -19,7 +19,11 @@ class DelayedCall(Protocol):
 
 
 class TimeSource:
-    """Clocks and timers.  wall_us: Unix time in microseconds; monotonic_ns: a clock that never goes back."""
+    """Clocks and timers.  wall_us: Unix time in microseconds; monotonic_ns: a clock that never goes back.
+
+    Ages and timeouts use the monotonic clock.  Never shift it to Unix time: while the two lie decades apart, code that
+    mixes them up fails in its first test, and not only after a step of the wall clock.
+    """
 
     def __init__(
         self,
@@ -42,17 +46,6 @@ class TimeSource:
 
     def wall_ms(self) -> int:
         return self.wall_us() // 1000
-
-
-class SteadyClock:
-    """Unix time as it was at the creation, plus the monotonic time since.  No step of the wall clock changes an age."""
-
-    def __init__(self, time: TimeSource) -> None:
-        self._time = time
-        self._offset_ms: int = time.wall_ms() - time.monotonic_ns() // 1_000_000
-
-    def now_ms(self) -> int:
-        return self._offset_ms + self._time.monotonic_ns() // 1_000_000
 
 
 class Microseconds:

@@ -1,7 +1,7 @@
 """The role of a server, and the interface of replication: the primary, the replicas, the offsets.
 
 `engine.role.replication` implements it; None in a server without replication.  Persistence, cluster and sentinel use
-only this interface.  Times are Unix times in milliseconds; offsets count bytes of the replication stream.
+only this interface.  Times are monotonic milliseconds; offsets count bytes of the replication stream.
 """
 
 from __future__ import annotations

@@ -24,8 +24,8 @@ Failover
     has every acknowledged write.
 
 `+tilt`
-    After a jump of the clock, or when the process was stopped for two seconds, the sentinel only watches for half a
-    minute.
+    When the process was stopped for two seconds, the sentinel only watches for half a minute.  A step of the wall clock
+    changes nothing, since a sentinel never reads that clock.
 
 Unlike redis-sentinel:
 

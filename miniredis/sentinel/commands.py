@@ -39,6 +39,10 @@ def sentinel_of(ctx: Context) -> Sentinel:
     return service_of(ctx).sentinel
 
 
+def now_of(ctx: Context) -> int:
+    return service_of(ctx).now_ms()
+
+
 def find_primary(ctx: Context, name: bytes) -> Instance:
     primary = sentinel_of(ctx).primaries.get(name.decode("latin-1"))
     if primary is None:
@@ -77,7 +81,7 @@ def my_id(ctx: Context, argv: list[bytes]) -> object:
 
 def _show_all(ctx: Context, instances: list[Instance]) -> list[object]:
     sentinel = sentinel_of(ctx)
-    return [describe_instance(sentinel, each, ctx.now_ms) for each in instances]
+    return [describe_instance(sentinel, each, now_of(ctx)) for each in instances]
 
 
 @command("MASTERS", 2, "2.8.4", "Shows all primaries.", deprecated="8.0.0 `SENTINEL PRIMARIES`")
@@ -89,7 +93,7 @@ def primaries(ctx: Context, argv: list[bytes]) -> object:
 @command("MASTER", 3, "2.8.4", "Shows a primary.", "primary-name", "8.0.0 `SENTINEL PRIMARY`")
 @command("PRIMARY", 3, "8.0.0", "Shows a primary.", "primary-name")
 def primary(ctx: Context, argv: list[bytes]) -> object:
-    return describe_instance(sentinel_of(ctx), find_primary(ctx, argv[2]), ctx.now_ms)
+    return describe_instance(sentinel_of(ctx), find_primary(ctx, argv[2]), now_of(ctx))
 
 
 @command("SLAVES", 3, "2.8.0", "Shows the replicas of a primary.", "primary-name", "5.0.0 `SENTINEL REPLICAS`")
@@ -132,7 +136,7 @@ def info_cache(ctx: Context, argv: list[bytes]) -> object:
             continue
         rows: list[object] = []
         for each in [known, *known.replicas.values()]:
-            age_ms = ctx.now_ms - each.info_ms if each.info_ms else 0
+            age_ms = now_of(ctx) - each.info_ms if each.info_ms else 0
             rows.append([age_ms, each.info if each.info else None])
         found += [name, rows]
     return MapReply(found)
@@ -140,14 +144,14 @@ def info_cache(ctx: Context, argv: list[bytes]) -> object:
 
 @command("PENDING-SCRIPTS", 2, "2.8.4", "Shows the scripts that run or wait.")
 def pending_scripts(ctx: Context, argv: list[bytes]) -> object:
-    return sentinel_of(ctx).scripts.reply(ctx.now_ms)
+    return sentinel_of(ctx).scripts.reply(now_of(ctx))
 
 
 @command("CKQUORUM", 3, "2.8.4", "Tells whether a failover could happen.", "primary-name")
 def ckquorum(ctx: Context, argv: list[bytes]) -> object:
     found = find_primary(ctx, argv[2])
     service_of(ctx).check_file()
-    verdict, remedy = failover_verdict(sentinel_of(ctx), found, ctx.now_ms)
+    verdict, remedy = failover_verdict(sentinel_of(ctx), found, now_of(ctx))
     text = " ".join(verdict.splitlines()).encode("utf-8", "replace")
     if remedy:
         raise ReplyError(text)
@@ -176,7 +180,7 @@ def is_primary_down(ctx: Context, argv: list[bytes]) -> object:
     port, epoch = parse_int64(argv[3]), parse_epoch(argv[4])
     if port is None or epoch is None:
         raise not_an_integer()
-    return answer_question(sentinel_of(ctx), argv[2].decode("latin-1"), port, epoch, argv[5], ctx.now_ms)
+    return answer_question(sentinel_of(ctx), argv[2].decode("latin-1"), port, epoch, argv[5], now_of(ctx))
 
 
 # -- changes
@@ -210,7 +214,7 @@ def reset(ctx: Context, argv: list[bytes]) -> object:
         each for each in sentinel.primaries.values() if glob_match(argv[2], each.name.encode("latin-1"), nocase=True)
     ]
     for each in matching:
-        sentinel.reset(each, ctx.now_ms, keep_sentinels=False)
+        sentinel.reset(each, now_of(ctx), keep_sentinels=False)
         sentinel.event("warning", "+reset-master", each)
     if matching:
         sentinel.save()
@@ -228,13 +232,13 @@ def failover_now(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Unknown failover option specified")
     if found.in_failover:
         raise ReplyError(b"INPROG Failover already in progress")
-    if failover.select_replica(sentinel, found, ctx.now_ms, is_forced=not is_coordinated) is None:
+    if failover.select_replica(sentinel, found, now_of(ctx), is_forced=not is_coordinated) is None:
         raise ReplyError(b"NOGOODSLAVE No suitable replica to promote")
     sentinel.event("warning", "", None, f"Executing user requested FAILOVER of '{found.name}'")
     if is_coordinated:
-        failover.start_coordinated(sentinel, found, ctx.now_ms)
+        failover.start_coordinated(sentinel, found, now_of(ctx))
     else:
-        failover.start_forced(sentinel, found, ctx.now_ms)
+        failover.start_forced(sentinel, found, now_of(ctx))
     sentinel.save()
     return OK
 
@@ -362,7 +366,7 @@ def simulate_failure(ctx: Context, argv: list[bytes]) -> object:
 def publish(ctx: Context, argv: list[bytes]) -> object:
     if argv[1] != CHANNEL:
         raise error(b"Only HELLO messages are accepted by Sentinel instances.")
-    take_hello(sentinel_of(ctx), argv[2], ctx.now_ms)
+    take_hello(sentinel_of(ctx), argv[2], now_of(ctx))
     return 1
 
 
@@ -394,7 +398,7 @@ def info(ctx: Context, argv: list[bytes]) -> object:
         b"stats": (b"# Stats", stats_section(engine)),
         b"cpu": (b"# CPU", cpu_section(engine)),
         b"problems": (b"# Problems", problems_section(engine)),
-        b"sentinel": (b"# Sentinel", sentinel_section(sentinel_of(ctx), ctx.now_ms)),
+        b"sentinel": (b"# Sentinel", sentinel_section(sentinel_of(ctx), now_of(ctx))),
     }
     wanted = {word.lower() for word in argv[1:]}
     if not wanted or wanted & {b"all", b"everything", b"default"}:

@@ -19,7 +19,7 @@ from miniredis.server.outgoing import CLOSED, remedy_for
 NOT_SAVED: Final = ProblemKind(
     "sentinel_state_not_saved", "Let the sentinel write its configuration file, and make room on that disk."
 )
-TILT: Final = ProblemKind("sentinel_tilt", "It ends by itself.  If it recurs, check the clock and the machine's load.")
+TILT: Final = ProblemKind("sentinel_tilt", "It ends by itself.  If it recurs, check the machine's load.")
 LINK_FAILING: Final = ProblemKind(
     "sentinel_link_failing",
     "Start that server, or check the network.  If it is gone for good, send SENTINEL RESET to each sentinel.",
@@ -58,7 +58,7 @@ class SentinelHealth:
         if self.sentinel.save_failure:
             yield Finding(NOT_SAVED, "", _unsaved(self.sentinel))
         if self.sentinel.in_tilt:
-            cause = "The clock has jumped or the process was stalled, so this sentinel starts no failover"
+            cause = "The process was stalled, so this sentinel starts no failover"
             yield Finding(TILT, "", cause)
 
     def does_each_server_obey(self) -> Iterator[Finding]:

@@ -1,7 +1,7 @@
 """Records about monitored servers: primaries, replicas, other sentinels and the connections to them.
 
-watch.py, quorum.py and failover.py change them.  All times are Unix milliseconds; 0 means never.  Names in replies,
-events and the configuration are Redis's.
+watch.py, quorum.py and failover.py change them.  All times are those of `SentinelService.now_ms`; 0 means never.  Names
+in replies, events and the configuration are Redis's.
 """
 
 from __future__ import annotations

@@ -24,7 +24,6 @@ from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.file_claim import REMEDY, FileShared
-from miniredis.dispatch.environment import SteadyClock
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError, error
@@ -45,6 +44,8 @@ WATCHDOG_S = 1.0
 SILENT_LEVELS = ("debug",)
 #: The facts for the periodic check are gathered once in this many ticks.
 TICKS_A_REPORT = 5
+#: Ten years.  A time of 0 means "long ago", which it is not for the monotonic clock of a machine that has just started.
+HEAD_START_MS = 10 * 365 * 86_400_000
 FILE_SHARED = ProblemKind("sentinel_file_shared", REMEDY)
 
 
@@ -54,8 +55,6 @@ class SentinelService(Service):
     def __init__(self, engine: Engine, reactor: Any) -> None:
         self.engine = engine
         self.reactor = reactor
-        #: A time of 0 means "long ago", which it is not for the monotonic clock of a machine that has just started.
-        self._clock = SteadyClock(engine.time)
         self.sentinel = Sentinel(self, engine.random, own_port(engine.config))
         self.health = SentinelHealth(self.sentinel, self.now_ms)
         self.wrap: Wrap = without_tls
@@ -70,7 +69,8 @@ class SentinelService(Service):
         read_state(self.sentinel, engine.config.lines("sentinel"), self.now_ms())
 
     def now_ms(self) -> int:
-        return self._clock.now_ms()
+        """The sentinel's only clock.  It is monotonic, and not comparable with Unix time."""
+        return HEAD_START_MS + self.engine.time.monotonic_ns() // 1_000_000
 
     # -- start and stop
 

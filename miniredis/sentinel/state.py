@@ -79,7 +79,7 @@ class Sentinel:
         self.user = b""
         self.password = b""
         self.denies_script_changes = True
-        #: TILT mode: after a jump of the clock or a long pause, the sentinel takes no decisions for a while.
+        #: TILT mode: after a long pause of the process, the sentinel takes no decisions for a while.
         self.in_tilt = False
         self.tilt_since_ms: int = 0
         self.ticked_ms: int = 0

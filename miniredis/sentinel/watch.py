@@ -37,7 +37,7 @@ def tick(sentinel: Sentinel, now_ms: int) -> None:
 
 
 def check_tilt(sentinel: Sentinel, now_ms: int) -> None:
-    """Enter TILT mode if the clock jumped or the process was stopped, because the timeouts of that time mean nothing.
+    """Enter TILT mode if the process was stopped, because the timeouts of that time mean nothing.
 
     The mode ends after `tilt-period`.
     """

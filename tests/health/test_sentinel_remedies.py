@@ -1,5 +1,7 @@
 import shutil
 
+import pytest
+
 from health.mistakes import PASSWORDS, PRIVATE, ends_healthy, lists, mended, start_pair, stays_healthy
 from simulation.wire import Error
 
@@ -152,3 +154,17 @@ async def test_a_sentinel_cannot_save_its_state(site):
     assert isinstance(await sentinel.reply("SENTINEL FLUSHCONFIG"), Error)
     await lists(sentinel, "sentinel_state_not_saved", "make room")
     sentinel.disk.heal()
+
+
+@pytest.mark.parametrize("step_s", [-600, 600])
+async def test_a_step_of_the_wall_clock_changes_nothing_for_a_sentinel(site, step_s):
+    primary, replica = await start_pair(site)
+    sentinel = await site.start_sentinel(primary)
+    sentinel.clock_error_s += step_s
+    await sentinel.run("SENTINEL RESET m")
+    await site.sleep(2)
+    fields = await sentinel.run("SENTINEL MASTER m")
+    assert 0 <= int(fields[fields.index(b"last-ok-ping-reply") + 1]) < 2000
+    assert primary.is_primary and (await sentinel.run("SENTINEL CKQUORUM m")).startswith(b"OK")
+    await sentinel.run("SENTINEL FAILOVER m")
+    await replica.shows(role="master")

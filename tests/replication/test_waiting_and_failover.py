@@ -488,7 +488,7 @@ def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world
     assert replica.engine.role.replication is replica.replication
     assert replica.replication.is_following()
     assert replica.replication.link_down_since_ms() == -1
-    assert 0 <= replica.wall_ms() - replica.replication.heard_ms() < 11_000
+    assert 0 <= replica.replication.primary.now_ms() - replica.replication.heard_ms() < 11_000
     assert primary.replication.heard_ms() == 0
     status = primary.replication.replicas()[0]
     assert (status.host, status.port, status.state) == (b"10.0.0.1", 7002, ReplicaState.ONLINE)

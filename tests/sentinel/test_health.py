@@ -20,7 +20,7 @@ from miniredis.resp.errors import ReplyError
 from miniredis.sentinel.failover import select_replica
 from miniredis.sentinel.link import TcpChannel
 from miniredis.sentinel.service import SentinelService
-from miniredis.testing.memory import MemoryServer
+from miniredis.testing.memory import START_MS, MemoryServer
 from sentinel.test_service import Client
 from sentinel.world import small_world
 
@@ -57,7 +57,6 @@ class Group:
 
     def __init__(self, sentinels: int = 1, quorum: int = 1, more: str = "", has_replica: bool = True) -> None:
         self.wires = Wires()
-        self.wires.advance(1_700_000_000)
         self.servers = {port: MemoryServer() for port in (PRIMARY, REPLICA)}
         for port, server in self.servers.items():
             self.listen(port, server.engine)
@@ -76,7 +75,7 @@ class Group:
             text += f"sentinel known-sentinel m 127.0.0.1 {26379 + other} {other:040}\n"
         config, wires = Config(sentinel=True), self.wires
         config.load(read_lines(text.encode()))
-        time = TimeSource(lambda: int(wires.seconds() * 1e6), lambda: int(wires.seconds() * 1e9), wires.callLater, bool)
+        time = TimeSource(lambda: START_MS * 1000, lambda: int(wires.seconds() * 1e9), wires.callLater, bool)
         engine = build_engine(config, time, Random(number), lambda level, line: self.logged.append(line))
         self.listen(26379 + number, engine)
         service = SentinelService(engine, wires)

@@ -67,11 +67,10 @@ class Client(ClientConnection):
 def start(text: bytes = LINES, port: int = 26379) -> SentinelService:
     reactor: Any = Reactor()
     reactor.names = {"db.example": "10.0.0.9"}
-    reactor.advance(1_700_000_000)
     config = Config(sentinel=True)
     config.load(read_lines(text))
     time = TimeSource(
-        lambda: int(reactor.seconds() * 1_000_000),
+        lambda: int((1_700_000_000 + reactor.seconds()) * 1_000_000),
         lambda: int(reactor.seconds() * 1e9),
         reactor.callLater,
         lambda seconds: None,

@@ -78,8 +78,7 @@ def _status(cluster: Cluster) -> list[tuple[bytes, MapReply]]:
     for job in cluster.migrations.log:
         if job.name not in own:
             operation = b"migrate" if isinstance(job, Export) else b"import"
-            pause_ms = job.ended_ms - job.paused_ms if job.state == MigrationState.SUCCESS and job.paused_ms >= 0 else 0
-            found.append((job.name, _described(job, operation, (job.source_id, job.target_id), 0, pause_ms)))
+            found.append((job.name, _described(job, operation, (job.source_id, job.target_id), 0, job.pause_ms)))
     return found
 
 

@@ -6,7 +6,6 @@ from enum import Enum
 from typing import TYPE_CHECKING, Final
 
 from miniredis.cluster.protocol.ranges import Ranges, format_range, mask_of, slots_in
-from miniredis.dispatch.environment import SteadyClock
 from miniredis.resp.replies import MapReply
 
 if TYPE_CHECKING:
@@ -49,12 +48,19 @@ class Migration:
         self.state = MigrationState.CONNECTING
         self.message = b""
         self.is_over = False
-        self.clock = SteadyClock(cluster.engine.time)
-        self.created_ms = self.started_ms = self.clock.now_ms()
+        #: Unix times, which are only shown; -1: not yet.
+        self.created_ms = self.started_ms = cluster.engine.time.wall_ms()
         self.updated_s = self.acked_s = self.created_ms // 1000
-        #: When writes were paused, and when the migration ended; -1: not yet.
-        self.paused_ms = -1
         self.ended_ms = -1
+        #: Monotonic times: when the other side last answered, and when writes were paused; -1: not yet.
+        self.heard_ms = cluster.world.now_ms()
+        self.paused_ms = -1
+        #: For how long a migration that has succeeded has paused writes.
+        self.pause_ms = 0
+
+    def acknowledged(self) -> None:
+        self.heard_ms = self.cluster.world.now_ms()
+        self.acked_s = self.cluster.engine.time.wall_ms() // 1000
 
     def is_in_term(self) -> bool:
         """Whether this node has been the primary since the migration began, and no failover is under way."""
@@ -63,12 +69,14 @@ class Migration:
     def enter(self, state: MigrationState, message: bytes = b"") -> None:
         self.state = state
         self.message = message
-        now_ms = self.clock.now_ms()
-        self.updated_s = now_ms // 1000
+        now_ms, unix_ms = self.cluster.world.now_ms(), self.cluster.engine.time.wall_ms()
+        self.updated_s = unix_ms // 1000
         if state == MigrationState.FAILOVER_PAUSED:
             self.paused_ms = now_ms
+        if state == MigrationState.SUCCESS and self.paused_ms >= 0:
+            self.pause_ms = now_ms - self.paused_ms
         if self.is_over:
-            self.ended_ms = now_ms
+            self.ended_ms = unix_ms
         if state == MigrationState.FAILED:  # the command that began it has replied OK
             text = b"The %s of the slots %s has failed: %s" % (
                 self.operation.lower(),

@@ -163,9 +163,6 @@ class Export(Migration):
         """Includes the last request, which may still be unsent."""
         return self.stream.buffered_bytes() + (self.target.asked_bytes if self.target is not None else 0)
 
-    def acknowledged(self) -> None:
-        self.acked_s = self.clock.now_ms() // 1000
-
     def _will_fetch(self, replies: Replies) -> None:
         """A Redis has created an import task; it connects to us now (`Migrations.serve`)."""
         self.engine.begin_turn()

@@ -151,12 +151,12 @@ class ForeignSender(SlotSender):
         self.is_ready = False  # the target has received the snapshot, and waits for the pause of writes
         self.has_announced_end = False  # the target knows that writes are paused and all changes are sent
         self._is_snapshot_sent = False
-        self._progress_ms = export.clock.now_ms()
+        self._progress_ms = export.cluster.world.now_ms()
         self._announced_epoch = -1
 
     def step(self) -> float | None:
         export, stream = self.export, self.stream
-        now_ms = export.clock.now_ms()
+        now_ms = export.cluster.world.now_ms()
         if export.has_lost_slots() and export.is_granted:
             export.succeed()
             return None
@@ -189,7 +189,7 @@ class ForeignSender(SlotSender):
             return b"The slots are another node's"
         if export.paused_ms >= 0 and now_ms - export.paused_ms >= export.longest_pause_ms():
             return b"The target has not taken the slots in time"
-        if now_ms // 1000 - export.acked_s > self.engine.config.int("repl-timeout"):
+        if (now_ms - export.heard_ms) // 1000 > self.engine.config.int("repl-timeout"):
             return b"The target has not answered for too long"
         if export.offer is None and self.stream.is_behind() and now_ms - self._progress_ms > ANSWER_S * 1000:
             return b"Writes have waited too long for the target"

@@ -46,7 +46,7 @@ class ValkeyImport:
     def take(self, word: bytes) -> None:
         """Handle one of the subcommands that the source sends between its commands."""
         job = self.job
-        job.acked_s = job.clock.now_ms() // 1000
+        job.acknowledged()
         if word == b"SNAPSHOT-EOF":
             job.enter(MigrationState.WAITING_FOR_PAUSED)
             self._send(b"REQUEST-PAUSE")

@@ -50,7 +50,7 @@ def test_a_replica_with_outdated_data_does_not_start_an_election(first, replica,
 @pytest.mark.medium
 def test_a_replica_that_never_synchronized_does_not_start_an_election(first, replica, joined):
     replica.replication.link_up = False
-    replica.replication.down_since = replica.engine.time.wall_ms()
+    replica.replication.down_since = replica.cluster.world.now_ms()
     assert replica.view.myself.primary is not None
     replica.world.follow(replica.view.myself.primary)
     first.is_down = True
