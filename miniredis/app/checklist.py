@@ -43,9 +43,10 @@ class Checklist:
             # Does this replica hold the data of its primary, and could it go on doing so?
             yield from replication.does_it_follow_its_primary()
             yield from replication.is_its_data_whole()
-            yield from replication.does_its_data_fit_its_limit()
+            yield from replication.does_its_data_fit_its_limit(logins.facts_of_primary() if logins else {})
             # Does this primary accept writes, and do they reach its replicas?
             yield from replication.does_each_replica_acknowledge()
+            yield from replication.has_each_replica_its_own_address()
             yield from replication.are_writes_accepted()
             yield from replication.is_its_group_complete()
         if replication is not None and logins is not None:

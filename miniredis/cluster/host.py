@@ -73,8 +73,6 @@ class EngineEnvironment(Environment):
         self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
-        #: Whether this node has joined another shard, and has had no sync since.
-        self._is_new_in_shard = False
         #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self._dropping: list[int] = []
@@ -202,8 +200,7 @@ class EngineEnvironment(Environment):
         """Whether this node has the data of its shard: a replica only after a sync with its present primary."""
         if self.view is None or not self.has_begun or self.engine.admission.gates & GATE_LOADING:
             return False
-        # A later sync that has failed may have left nothing.
-        return self.view.myself.is_primary or self.is_in_step() or (self._was_synced and self.used_mask() != 0)
+        return self.view.myself.is_primary or self.is_in_step() or (self._was_synced and not self.lacks_data())
 
     def may_stand_in(self) -> bool:
         """Whether this node has not lost its primary, or has heard nothing of it since."""
@@ -249,7 +246,7 @@ class EngineEnvironment(Environment):
         if replication is None or not node.port_by(tls=False) or not node.ip:
             return
         if replication.is_link_up():
-            self._was_synced, self._is_new_in_shard = True, False
+            self._was_synced = True
         host, port = replication.primary_address()
         if host != node.ip.decode() or port not in (node.port, node.tls_port):
             self.follow(node)
@@ -258,15 +255,11 @@ class EngineEnvironment(Environment):
         return self.engine.role.replication is None or self.engine.role.replication.prepare_promotion()
 
     def lacks_data(self) -> bool:
-        replication = self.engine.role.replication
-        if replication is None or replication.is_link_up():
-            return False
-        return replication.lacks_data() or (self._is_new_in_shard and not self.is_synchronous())
+        return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
     def change_shard(self) -> None:
-        self._is_new_in_shard = True
         if self.engine.role.replication is not None:
-            self.engine.role.replication.allow_other_group()
+            self.engine.role.replication.change_shard()
 
     def leave_shard(self) -> None:
         for name in list(self.notes.texts):
@@ -295,7 +288,6 @@ class EngineEnvironment(Environment):
         return self.engine.role.replication.promote(keeps_data=keeps_data)
 
     def took_over(self) -> None:
-        self._is_new_in_shard = False
         self.promotion_epoch = self.view.current_epoch if self.view is not None else 0
         self._role_changes += 1
         self.drop_keys(sorted(set[int]().union(*self.announced.values())))

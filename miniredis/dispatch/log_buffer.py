@@ -36,8 +36,8 @@ class LogBuffer(LogSink):
         self.released: int = 0
         self.held: list[ClientConnection] = []
         self._db_index: int = -1
-        #: The last annotation, which a new file repeats.
-        self.annotation: bytes = b""
+        #: The last annotation with each word before the colon, which a new file repeats.
+        self.annotations: dict[bytes, bytes] = {}
 
     def concerns(self, audience: int) -> bool:
         return (audience & FOR_FILE) != 0
@@ -63,7 +63,7 @@ class LogBuffer(LogSink):
 
     def annotate(self, line: bytes) -> None:
         """Add a line about the commands before it."""
-        self.annotation = line
+        self.annotations[line[: line.find(b":")]] = line
         self._put(line)
 
     def forget_database(self) -> None:

@@ -85,7 +85,7 @@ class Replication:
         raise NotImplementedError
 
     def lacks_data(self) -> bool:
-        """Whether this replica has never had its primary's data.  Only an operator may promote it then."""
+        """Whether this server, in any role, has never had the replicated data.  No automatic failover chooses it."""
         raise NotImplementedError
 
     def prepare_promotion(self) -> bool:
@@ -96,8 +96,8 @@ class Replication:
         """Forget the group of min-sync-replicas, before `promote` for a server that gives up its data."""
         raise NotImplementedError
 
-    def allow_other_group(self) -> None:
-        """Let the data of the next primary replace ours, even if that belongs to another min-sync-replicas group."""
+    def change_shard(self) -> None:
+        """The next primary has other data than ours, which may replace it, even in a min-sync-replicas group."""
         raise NotImplementedError
 
     def may_have_last_copy(self) -> bool:
@@ -157,7 +157,7 @@ class Replication:
         raise NotImplementedError
 
     def snapshot_origin(self) -> list[tuple[bytes, bytes]]:
-        """Aux fields for an RDB file of the current data, which allow a partial resynchronisation after loading it."""
+        """Aux fields for an RDB file of the current data: its place in the history, and `lacks_data`."""
         raise NotImplementedError
 
     def take_origin(self, aux: dict[bytes, bytes]) -> None:
@@ -224,6 +224,8 @@ class ServerRole:
         #: standalone, cluster or sentinel.
         self.mode = b"standalone"
         self.is_replica = False
+        #: What the loaded files say about `Replication.lacks_data`: 1 if they have the data, 0 if not, or nothing.
+        self.loaded_has_data = b""
         #: The replication of this server; None if it does not support it.
         self.replication: Replication | None = None
         #: Returns the secret with which cluster nodes authenticate; empty if they cannot.

@@ -62,6 +62,9 @@ _CHECKSUM_WORD: Final = b"#CRC64:"
 #: The position of the data for min-sync-replicas: an annotation after its commands, or an aux field of an RDB file.
 _POSITION_WORD: Final = b"#SYNC:"
 POSITION_FIELD: Final = b"sync-position"
+#: `History.has_data` of replication, as 1 or 0: an annotation, or an aux field of an RDB file.
+_HAS_DATA_WORD: Final = b"#HASDATA:"
+HAS_DATA_FIELD: Final = b"miniredis-has-data"
 _TIMESTAMP: Final = re.compile(rb"#TS:([0-9]{1,18})\Z")
 MARK_BEGIN: Final = b"begin"
 MARK_TIME: Final = b"time"
@@ -86,6 +89,10 @@ def encode_command(argv: list[bytes]) -> bytes:
 
 def position_line(position: bytes) -> bytes:
     return _POSITION_WORD + position + b"\r\n"
+
+
+def has_data_line(record: bytes) -> bytes:
+    return _HAS_DATA_WORD + record + b"\r\n"
 
 
 def after_line(listed_size: int, size: int) -> bytes:
@@ -147,6 +154,8 @@ class AofReader:
         self.note: bytes = b""
         #: The text of the last position annotation.
         self.sync_position: bytes = b""
+        #: That of the last annotation on `HAS_DATA_FIELD`.
+        self.has_data: bytes = b""
         #: The text is damaged from the next record on; all events returned so far are correct.
         self.is_damaged: bool = False
         self.fault: int = NO_FAULT
@@ -381,6 +390,8 @@ class AofReader:
             event = TIMESTAMP
         if line.startswith(_POSITION_WORD):
             self.sync_position = line[len(_POSITION_WORD) :]
+        if line.startswith(_HAS_DATA_WORD):
+            self.has_data = line[len(_HAS_DATA_WORD) :]
         if line.startswith(_CHECKSUM_WORD):
             self._take_checksum(line, end + 2)
             return COVERED

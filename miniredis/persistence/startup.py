@@ -15,6 +15,7 @@ from miniredis.data_folder.settings import demand_known_format
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.problems import ProblemKind
+from miniredis.formats.aof import HAS_DATA_FIELD
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
@@ -96,6 +97,7 @@ class Startup:
             self.snapshots.note_known(file.path)
         if loading.files and loading.files[0].is_log and not engine.config.flag("appendonly"):
             engine.storage.dirty_at_save -= max(loading.keys, 1)  # no RDB file contains these keys
+        engine.role.loaded_has_data = loading.aux.get(HAS_DATA_FIELD, b"")
         if engine.role.replication is not None and len(loading.files) == 1 and not loading.files[0].is_log:
             engine.role.replication.take_origin(loading.aux)
         elif engine.role.replication is not None:

@@ -114,10 +114,8 @@ class PrimaryConnection(ConnectionUser):
         #: The number of links in a row that have ended by repl-timeout, and its value in seconds at the last one.
         self.timeouts: int = 0
         self.short_timeout_s: int = 0
-        #: Whether a new connection would announce other settings than the open one, or be granted more.
-        self.is_outdated: bool = False
-        #: Whether the data has come from a primary, or from the files of a replica.
-        self.has_had_data: bool = False
+        #: The host and port that the primary has been told on this connection; None if it has refused them.
+        self.announced: tuple[bytes, int] | None = None
         #: Whether PSYNC contains FAILOVER: our replica is to take over, and we become its replica.
         self.asks_failover: bool = False
         self.failover_refused: Callable[[str], None] = lambda reason: None
@@ -195,23 +193,20 @@ class PrimaryConnection(ConnectionUser):
         is_repeated = self.sync_failure or self.engine.problems.find(PRIMARY_LINK, self.address())
         self.engine.log("verbose" if is_repeated else level, text)
 
-    def announced_address(self) -> tuple[str, int]:
-        """Where the primary and its sentinels expect this server, while the link is up."""
-        assert self._link is not None
-        handshake = introduce(self.engine.config, self.engine.log)
-        host = handshake.host or self._link.local.rpartition(b":")[0].strip(b"[]")
-        return host.decode("utf-8", "replace"), handshake.port
-
     def settings_changed(self) -> None:
-        """Our password, certificate or address is new.  A working link stays until a trial has succeeded."""
-        self.is_outdated = True
+        """Our password, certificate or address is new: begin an unfinished attempt again."""
         if self.state in (LinkState.CONNECTING, LinkState.HANDSHAKE) and not self.asks_failover:
             self.retry("")
 
     def renew(self) -> None:
-        """Replace an outdated link; the stream continues where it was."""
-        if self.is_outdated and self.is_up() and not self.engine.admission.gates & GATE_STREAM_WAITS:
-            self.engine.log("notice", "Reconnecting to MASTER, so that the present settings and rights take effect")
+        """Replace the link if the primary lacks our present address, which only a handshake can tell it.
+
+        Any other working link stays: without it a primary may refuse writes, or have to make a snapshot.
+        """
+        present = introduce(self.engine.config, self.engine.log)
+        is_outdated = self.announced != (present.host, present.port)
+        if is_outdated and self.is_up() and not self.engine.admission.gates & GATE_STREAM_WAITS:
+            self.engine.log("notice", "Reconnecting to MASTER, so that it learns the address of this replica")
             self.retry("")
             self._connect()
 
@@ -234,10 +229,7 @@ class PrimaryConnection(ConnectionUser):
         return 0 if is_emptied else self.history.offset()
 
     def lacks_data(self) -> bool:
-        """Whether this replica has never had the data of a primary, or a full sync has deleted that data."""
-        if self._was_emptied or (self.incoming is not None and self.incoming.has_begun):
-            return True
-        return not self.has_had_data and self.history.offset() == 0
+        return not self.history.has_data or (self.incoming is not None and self.incoming.has_begun)
 
     def _enter(self, state: LinkState) -> None:
         was_up = self.state == LinkState.CONNECTED
@@ -249,7 +241,7 @@ class PrimaryConnection(ConnectionUser):
             if state == LinkState.CONNECTED:
                 self.attempts.succeed(self.now_ms() - self.down_since_ms)
                 self.sync_failure = self.stoppage = None
-                self.has_had_data = True
+                self.history.note_data(has_data=True)
             self.down_since_ms = self.now_ms()
             self.on_link_changed()
 
@@ -265,6 +257,7 @@ class PrimaryConnection(ConnectionUser):
             self.incoming = None
             if incoming.has_begun:
                 self.history.is_whole = False
+                self.history.note_data(has_data=False)
                 self._was_emptied = True
                 self.take_libraries([])
             incoming.give_up()
@@ -345,7 +338,6 @@ class PrimaryConnection(ConnectionUser):
     def _connect(self) -> None:
         self.log_attempt("notice", f"Connecting to MASTER {self.address()}")
         self.attempts.begin()
-        self.is_outdated = False
         self._enter(LinkState.CONNECTING)
         self._link = self.network.connect(self.host, self.port, self, self.engine.config.int("repl-timeout"))
         self.log_attempt("notice", "MASTER <-> REPLICA sync started")

@@ -100,7 +100,7 @@ class Failover:
         for replica in self.primary.replicas:
             if not self.primary.is_paused or (host and replica is not self._find(host, port)):
                 continue
-            if replica.state == ReplicaState.ONLINE and replica.acked_offset >= self._wanted_offset:
+            if replica.has_confirmed(self._wanted_offset):
                 self.engine.log("notice", f"Failover target is {replica.name()}, it has everything.")
                 self._hand_over(replica.host().decode("utf-8", "replace"), replica.announced_port)
                 return

@@ -54,7 +54,7 @@ class Handshake:
         self.asks_failover: bool = False
         self.output: bytes = b""
         self.problem: str = ""
-        #: Whether our user may not run REPLCONF or PSYNC, so that the primary does not count this replica.
+        #: Whether our user may not run REPLCONF, so that the primary does not count this replica.
         self.was_refused: bool = False
         #: Requests that were sent and not answered yet, in order.
         self._expected: list[bytes] = []
@@ -144,7 +144,6 @@ class Handshake:
         if self.asks_failover:
             self.problem = f"The failover target did not take over: {text}"
             return Outcome.LATER
-        self.was_refused = self.was_refused or line.startswith(b"-NOPERM")
         self.log("warning", f"Unexpected reply to PSYNC from master: {text}. Retrying with SYNC...")
         self.output = encode_command([b"SYNC"])
         return Outcome.PLAIN

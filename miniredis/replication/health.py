@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
+from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import Finding
 from miniredis.dispatch.roles import FailoverState, ReplicaState
 from miniredis.replication import problems as kinds
 from miniredis.replication.connection import LinkState
-from miniredis.replication.logins import Peer, Purpose
-from miniredis.replication.replication import TORN_CAUSE, ServerReplication
+from miniredis.replication.logins import LOGIN_FAILING, Peer, Purpose
+from miniredis.replication.replica import Replica
+from miniredis.replication.replication import LIMIT_SLACK_PART, TORN_CAUSE, ServerReplication
 
 #: A server answers the commands of a handshake at once, and a replica acknowledges once a second.
 HANDSHAKE_PATIENCE_MS: Final = 3000
 ACK_PATIENCE_MS: Final = 5000
-#: A full cache stays near its limit, and a replica counts other buffers than its primary: it may pass it by this part.
-LIMIT_SLACK_PART: Final = 8
 #: Sentinels subscribe to this channel on each server that they watch.
 SENTINEL_CHANNEL: Final = b"__sentinel__:hello"
+
+
+def is_watched(engine: Engine) -> bool:
+    """Whether a sentinel watches this server."""
+    return SENTINEL_CHANNEL in engine.pubsub.channels
 
 
 class ReplicationHealth:
@@ -26,6 +32,7 @@ class ReplicationHealth:
         self.replication = replication
         self.engine = replication.engine
         self.link = replication.primary_link
+        self._primary_facts: dict[str, str] = {}
 
     # -- as a replica
 
@@ -61,10 +68,16 @@ class ReplicationHealth:
             remedy = f"Raise maxmemory, or set replica-ignore-maxmemory yes.  {kinds.REPLICA_DIFFERS.remedy}"
             yield Finding(kinds.REPLICA_DIFFERS, "evictions", "This replica has evicted keys of its primary", remedy)
 
-    def does_its_data_fit_its_limit(self) -> Iterator[Finding]:
-        if self.engine.role.is_replica and (name := self.engine.memory_limit.far_exceeded(LIMIT_SLACK_PART)):
+    def does_its_data_fit_its_limit(self, facts: dict[str, str]) -> Iterator[Finding]:
+        """One large write can take a primary past its limit too.  Then this replica is no worse than its primary."""
+        engine = self.engine
+        if facts or not engine.role.is_replica:  # the last facts stay while the primary is down
+            self._primary_facts = facts
+        name = engine.memory_limit.far_exceeded(LIMIT_SLACK_PART) if engine.role.is_replica else ""
+        exceeded = self._primary_facts.get(f"over-{name}", "")
+        if name and not (exceeded.isdigit() and int(exceeded) <= engine.config.int(name)):
             cause = f"This replica has more data than its {name} allows. As a primary it would evict or refuse writes"
-            yield Finding(kinds.OVER_LIMIT, name, cause, f"Raise {name} here to that of the primary.")
+            yield Finding(kinds.OVER_LIMIT, name, cause, f"Raise {name} here until the data fits.")
 
     def does_it_match_its_primary(self, facts: dict[str, str]) -> Iterator[Finding]:
         """`facts`: what the primary has said of itself in the last trial."""
@@ -121,17 +134,25 @@ class ReplicationHealth:
 
     def peers(self) -> Iterator[Peer]:
         """The cluster names its own nodes, and a min-sync-replicas group tries its own members."""
-        engine, config = self.engine, self.engine.config
         if self.link.is_up():
             yield Peer(Purpose.PRIMARY, self.link.host, self.link.port)
-        if self.replication.group is not None or engine.role.mode != b"standalone":
-            return
-        host, port = config.string("replica-announce-ip"), config.int("replica-announce-port")
-        if self.link.is_up() and (host or port) and config.flag("replica-announced"):
-            own_host, own_port = self.link.announced_address()
-            yield Peer(Purpose.SELF, own_host, own_port, self.replication.facts()["run"])
-        # Without sentinels no failover is foreseen, and the primary need not be able to reach its replicas.
-        if not engine.role.is_replica and SENTINEL_CHANNEL in engine.pubsub.channels:
-            for replica in self.replication.primary.replicas:
-                if replica.has_acked and 0 < replica.announced_port < 1 << 16:
-                    yield Peer(Purpose.SUCCESSOR, replica.host().decode("utf-8", "replace"), replica.announced_port)
+        for replica in self._successors():
+            yield Peer(Purpose.SUCCESSOR, replica.host().decode("utf-8", "replace"), replica.announced_port)
+
+    def _successors(self) -> list[Replica]:
+        """Without sentinels no failover is foreseen, and nobody needs the addresses that replicas announce."""
+        role = self.engine.role
+        if self.replication.group or role.mode != b"standalone" or role.is_replica or not is_watched(self.engine):
+            return []
+        replicas = self.replication.primary.replicas
+        return [each for each in replicas if each.has_acked and 0 < each.announced_port < 1 << 16]
+
+    def has_each_replica_its_own_address(self) -> Iterator[Finding]:
+        """The old connection of a replica that has reconnected may linger, but is silent."""
+        now_ms = self.replication.primary.now_ms()
+        names = [each.name() for each in self._successors() if now_ms - each.heard_ms < HANDSHAKE_PATIENCE_MS]
+        for name, count in Counter(names).items():
+            if count > 1:
+                cause = f"{count} replicas announce this address, so the sentinels know at most one of them"
+                remedy = "Give each replica an address of its own in replica-announce-ip and replica-announce-port."
+                yield Finding(LOGIN_FAILING, name, cause, remedy)

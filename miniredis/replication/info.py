@@ -26,8 +26,6 @@ def replication_fields(replication: ServerReplication) -> Fields:
     fields: Fields = [("role", "slave" if engine.role.is_replica else "master")]
     if engine.role.is_replica:
         fields += _link_fields(replication.primary_link)
-        if not replication.is_link_up():
-            fields.append(("replica_has_data", int(not replication.lacks_data())))
         fields += [
             # Sentinels never promote a replica with priority 0.
             ("slave_priority", 0 if replication.primary_link.retry_delay.reason else config.int("replica-priority")),
@@ -37,6 +35,9 @@ def replication_fields(replication: ServerReplication) -> Fields:
             ("replicas_repl_buffer_size", 0),
             ("replicas_repl_buffer_peak", 0),
         ]
+    # In every role, since a replica of a sentinel's primary may have restarted as a primary.
+    is_guessed = history.is_guessed and replication.group is None
+    fields.append(("replica_has_data", 0 if replication.lacks_data() else -1 if is_guessed else 1))
     fields.append(("connected_slaves", len(primary.replicas)))
     fields.append(("replicas_waiting_psync", 0))  # no snapshot uses a connection of its own
     if config.int("min-replicas-to-write") > 0 and config.int("min-replicas-max-lag") > 0:

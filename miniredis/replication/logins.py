@@ -2,6 +2,8 @@
 
 A *trial* connects, logs in as replication does, and sends `REPLCONF capa trial`.  Other servers ignore that capability.
 A miniredis replies with *facts* about itself, such as `OK psync=1 databases=16`.
+
+In a healthy installation no trial gets an error reply, since the peer would count it and put it into its ACL LOG.
 """
 
 from __future__ import annotations
@@ -11,17 +13,23 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
+from miniredis.dispatch.acl.acl import DEFAULT
+from miniredis.dispatch.acl.acl_users import ALLOWED
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import Finding, ProblemKind
 from miniredis.formats.aof import encode_command
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection
-from miniredis.replication.problems import LOGIN_ERRORS, remedy_for_link
+from miniredis.replication.problems import remedy_for_link
 
 CAPABILITY: Final = b"trial"
+REQUEST: Final = [b"REPLCONF", b"capa", CAPABILITY]
 #: The pause before the first trial of a peer, and after a trial that has succeeded.
 CALM_MS: Final = 10_000
 #: The pause after a trial that has failed.
 RETRY_MS: Final = 2000
+#: The pause after a trial that a peer had no room for.  That tells nothing about the login, and the peer cannot tell
+#: the trial from a client, so it counts and reports the refusal.
+NO_ROOM_MS: Final = 600_000
 ANSWER_MS: Final = 3000
 #: The most trial logins that one check begins, so that the nodes of a large cluster do not flood each other.
 MAX_AT_ONCE: Final = 2
@@ -47,7 +55,6 @@ class Purpose(Enum):
     PRIMARY = "The link to the primary is up, but a new one would fail"
     SUCCESSOR = "After a failover this server could not follow that replica"
     NODE = "Slot migrations and queries cannot reach that node"
-    SELF = "The address that this replica announces does not lead to it"
 
 
 @dataclass(frozen=True)
@@ -55,7 +62,7 @@ class Peer:
     purpose: Purpose
     host: str
     port: int
-    #: The ID of the cluster node or the process that must answer there; empty if any may.
+    #: The ID of the cluster node that must answer there; empty if any may.
     identity: str = ""
 
 
@@ -73,8 +80,8 @@ class Trial(ConnectionUser):
         self._commands: list[list[bytes]] = []
         self._received = b""
 
-    def begin(self, network: Network, login: list[list[bytes]]) -> None:
-        self._commands, self._received = [*login, [b"REPLCONF", b"capa", CAPABILITY]], b""
+    def begin(self, network: Network, commands: list[list[bytes]]) -> None:
+        self._commands, self._received = commands, b""
         self.link = network.connect(self.peer.host, self.peer.port, self, ANSWER_MS / 1000)
 
     def link_made(self) -> None:
@@ -87,7 +94,8 @@ class Trial(ConnectionUser):
         if not self._received.startswith((b"+", b"-")) or len(self._received) > LONGEST_REPLIES:
             self.end("Its replies are not those of a Redis server")
         elif len(replies) >= len(self._commands):
-            self.facts = {name: value for name, _, value in (word.partition("=") for word in replies[-1].split())}
+            words = replies[-1].split() if replies[-1].startswith("+OK") else []
+            self.facts = {name: value for name, _, value in (word.partition("=") for word in words)}
             self.end(self._failure_in(replies))
 
     def link_lost(self, reason: str) -> None:
@@ -97,13 +105,12 @@ class Trial(ConnectionUser):
 
     def _failure_in(self, replies: list[str]) -> str:
         peer, facts = self.peer, self.facts
-        if peer.identity and "run" in facts and peer.identity not in (facts["run"], facts.get("node")):
+        if peer.identity and facts.get("node", peer.identity) != peer.identity:
             return "Another server answers there"
         refusal = next((f"It answers {each[1:]}" for each in replies if each.startswith("-")), "")
         if peer.purpose in (Purpose.PRIMARY, Purpose.SUCCESSOR):
             return refusal or ("Its user has NOPERM for PSYNC" if facts.get("psync") == "0" else "")
-        needs_login = peer.purpose is Purpose.SELF and any(code in refusal for code in LOGIN_ERRORS)
-        return "" if needs_login or replies[-1].startswith("+") else refusal
+        return "" if replies[-1].startswith("+") else refusal
 
     def end(self, failure: str) -> None:
         self.close()
@@ -146,18 +153,28 @@ class Logins:
             else:
                 trial.due_ms = now_ms + ANSWER_MS
                 network = self._node_network if trial.peer.purpose is Purpose.NODE else self._network
-                trial.begin(network, self._login_at(trial.peer))
+                trial.begin(network, self._commands_for(trial.peer))
 
-    def _login_at(self, peer: Peer) -> list[list[bytes]]:
-        """A wrong announced address may belong to anybody, so it does not get the password."""
+    def _commands_for(self, peer: Peer) -> list[list[bytes]]:
         user, password = self._engine.config.text("masteruser"), self._engine.config.text("masterauth")
-        if not password or peer.purpose is Purpose.SELF:
-            return []
-        return [[b"AUTH", user, password] if user else [b"AUTH", password]]
+        if password:
+            return [[b"AUTH", user, password] if user else [b"AUTH", password], REQUEST]
+        # Only queries and migrations log in at other shards, and they report a missing password themselves.  So if the
+        # nodes are closed to strangers, as this one is, only the port is tried: QUIT needs no login.
+        return [[b"QUIT"]] if peer.purpose is Purpose.NODE and not self._answers_strangers() else [REQUEST]
+
+    def _answers_strangers(self) -> bool:
+        engine = self._engine
+        command, databases = engine.commands.declared(b"replconf"), len(engine.keyspace.databases)
+        is_allowed = engine.acl.users[DEFAULT].check(command, REQUEST, 0, databases) == ALLOWED
+        return is_allowed and not engine.acl.needs_authentication()
 
     def _ended(self, trial: Trial) -> None:
-        trial.due_ms = self._engine.problems.now_ms() + (RETRY_MS if trial.failure else CALM_MS)
-        if trial.peer.purpose is Purpose.PRIMARY and not trial.failure:
+        now_ms = self._engine.problems.now_ms()
+        trial.due_ms = now_ms + (RETRY_MS if trial.failure else CALM_MS)
+        if "max number of clients" in trial.failure:
+            trial.failure, trial.due_ms = "", now_ms + NO_ROOM_MS
+        elif trial.peer.purpose is Purpose.PRIMARY and not trial.failure:
             self._on_primary_reached()
 
     def repeat(self) -> None:
@@ -177,7 +194,5 @@ class Logins:
             if trial.failure:
                 is_node = peer.purpose is Purpose.NODE
                 remedy = remedy_for_link(trial.failure, self._network, "tls-cluster" if is_node else "tls-replication")
-                if peer.purpose is Purpose.SELF:
-                    remedy = "Correct replica-announce-ip and replica-announce-port, or set replica-announced no."
                 cause = f"{peer.purpose.value}: {trial.failure}"
                 yield Finding(REQUESTS_FAILING if is_node else LOGIN_FAILING, f"{peer.host}:{peer.port}", cause, remedy)

@@ -90,6 +90,8 @@ class Primary(SyncHost):
         if self.engine.config.flag("repl-disable-tcp-nodelay"):
             replica.session.connection.gather_packets()
         self.replicas.append(replica)
+        if not replica.wants_snapshot_only and not self.engine.role.is_replica:
+            self.history.note_data(has_data=True)
 
     def synchronise(self, session: Session, replication_id: bytes, offset: int) -> None:
         """Handle PSYNC: continue from `offset` if possible, otherwise start a full synchronisation.
@@ -217,12 +219,11 @@ class Primary(SyncHost):
         self.on_acknowledged()
 
     def acknowledged_by(self, offset: int) -> int:
-        return sum(
-            [replica.state == ReplicaState.ONLINE and replica.acked_offset >= offset for replica in self.replicas]
-        )
+        return sum([replica.has_confirmed(offset) for replica in self.replicas])
 
     def synced_by(self, offset: int) -> int:
-        """The number of replicas that have this offset on disk."""
+        """The number of replicas that have this offset on disk.  They report 0 while nothing is there."""
+        offset = max(offset, 1)
         return sum(
             [replica.state == ReplicaState.ONLINE and replica.synced_offset >= offset for replica in self.replicas]
         )

@@ -124,7 +124,7 @@ class PrimaryLink(PrimaryConnection):
         if handshake is None or link is None:
             return
         outcome = handshake.take(line)
-        self.is_outdated = self.is_outdated or handshake.was_refused
+        self.announced = None if handshake.was_refused else (handshake.host, handshake.port)
         if self.guard is not None and outcome in (Outcome.CONTINUE, Outcome.FULL, Outcome.PLAIN):
             offered = b"" if outcome == Outcome.PLAIN else handshake.replication_id or self.history.id
             problem = self.guard.check_primary(offered, handshake.greeting, is_full=outcome != Outcome.CONTINUE)

@@ -25,7 +25,8 @@ REPLICA_DIFFERS: Final = ProblemKind(
 TORN_DATA: Final = ProblemKind(
     "torn_data", "Wait for the next full sync. To use the data as it is, set replica-ignore-command-errors to yes."
 )
-OVER_LIMIT: Final = ProblemKind("replica_over_limit", "Raise that limit to the one of the primary.", grace_ms=5000)
+#: Its grace outlasts the pause between two trials, which tell whether the primary is over its limit too.
+OVER_LIMIT: Final = ProblemKind("replica_over_limit", "Raise that limit until the data fits.", grace_ms=15_000)
 REPLICA_MISMATCH: Final = ProblemKind("replica_mismatch", "Give this replica the setting or module of its primary.")
 
 # Of a primary.

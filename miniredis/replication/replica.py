@@ -64,6 +64,10 @@ class Replica(Reader):
         """Whether the stream is sent to the replica."""
         return self.state == ReplicaState.ONLINE and not self.awaits_ack
 
+    def has_confirmed(self, offset: int) -> bool:
+        """Whether it has said that it has the data up to here.  Even offset 0 may stand for a whole snapshot."""
+        return self.state == ReplicaState.ONLINE and self.has_acked and self.acked_offset >= offset
+
     def host(self) -> bytes:
         return self.announced_host or self.session.connection.peer.rpartition(b":")[0].strip(b"[]")
 

@@ -374,7 +374,7 @@ class ReplicationService(Service):
             engine.config.on_change(name, self.settings_changed)
 
     def settings_changed(self) -> None:
-        """Let a new password, certificate or address take effect on the link to the primary."""
+        """Try a new password, certificate or address at once."""
         self.replication.primary_link.settings_changed()
         self.logins.repeat()
 

@@ -17,11 +17,11 @@ Election
     the votes of more than half of all sentinels, and at least the quorum.
 
 Failover
-    The leader selects a reachable replica with recent data: the lowest `replica-priority` that is not 0, then the one
-    with the most data.  It makes this replica a primary, waits until the replica's INFO confirms it, and lets the other
-    replicas follow it, `parallel-syncs` at a time.  It announces `+switch-master`, and the config epoch in its hello
-    messages makes the other sentinels accept the new primary.  With `min-sync-replicas` it promotes only a replica that
-    has every acknowledged write.
+    The leader selects a reachable replica with recent data (candidates.py): the lowest `replica-priority` that is not
+    0, then the one with the most data.  It makes this replica a primary, waits until the replica's INFO confirms it,
+    and lets the other replicas follow it, `parallel-syncs` at a time.  It announces `+switch-master`, and the config
+    epoch in its hello messages makes the other sentinels accept the new primary.  With `min-sync-replicas` it promotes
+    only a replica that has every acknowledged write.
 
 `+tilt`
     When the process was stopped for two seconds, the sentinel only watches for half a minute.  A step of the wall clock

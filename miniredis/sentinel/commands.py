@@ -15,6 +15,7 @@ from miniredis.resp.glob import glob_match
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import NULL_ARRAY, OK, MapReply, Status, Verbatim
 from miniredis.sentinel import failover
+from miniredis.sentinel.candidates import select_replica
 from miniredis.sentinel.health import failover_verdict
 from miniredis.sentinel.hello import CHANNEL
 from miniredis.sentinel.instances import Instance, Role
@@ -232,7 +233,7 @@ def failover_now(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Unknown failover option specified")
     if found.in_failover:
         raise ReplyError(b"INPROG Failover already in progress")
-    if failover.select_replica(sentinel, found, now_of(ctx), is_forced=not is_coordinated) is None:
+    if select_replica(sentinel, found, now_of(ctx), is_forced=not is_coordinated) is None:
         raise ReplyError(b"NOGOODSLAVE No suitable replica to promote")
     sentinel.event("warning", "", None, f"Executing user requested FAILOVER of '{found.name}'")
     if is_coordinated:
@@ -272,7 +273,7 @@ def set_options(ctx: Context, argv: list[bytes]) -> object:
                 raise error(b"Invalid argument '%s' for SENTINEL SET '%s'" % (values[-1], argv[at])) from invalid
             changed = True
             if name in ("auth-pass", "auth-user", "rename-command"):
-                sentinel.renew_links([found, *found.replicas.values()])
+                sentinel.renew_links([found, *found.replicas.values()], is_other_user=name == "auth-user")
             shown = b"******" if name == "auth-pass" else b" ".join(values)
             sentinel.event("warning", "+set", found, f"{name} {shown.decode('latin-1')}")
             at += 1 + option.words
@@ -310,8 +311,9 @@ def configure(ctx: Context, argv: list[bytes]) -> object:
         for option, value in before:
             option.set(sentinel, value)
         raise
-    if any(given.lower() in (b"sentinel-user", b"sentinel-pass") for given, _ in pairs):
-        sentinel.renew_links([each for each in sentinel.instances() if each.kind == Role.SENTINEL])
+    if changed := {given.lower() for given, _ in pairs} & {b"sentinel-user", b"sentinel-pass"}:
+        others = [each for each in sentinel.instances() if each.kind == Role.SENTINEL]
+        sentinel.renew_links(others, is_other_user=b"sentinel-user" in changed)
     return save_and_reply(sentinel)
 
 

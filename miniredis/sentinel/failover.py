@@ -17,7 +17,8 @@ from __future__ import annotations
 
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel import coordinated, fencing
-from miniredis.sentinel.instances import Address, FailoverStep, Instance, Reconfiguration, Role
+from miniredis.sentinel.candidates import select_replica, worth
+from miniredis.sentinel.instances import Address, FailoverStep, Instance, Reconfiguration
 from miniredis.sentinel.quorum import elected
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.timing import DESYNCHRONIZATION_MS
@@ -141,7 +142,7 @@ def _select(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
 def _awaits_information(sentinel: Sentinel, primary: Instance, now_ms: int) -> bool:
     """Whether a replica's INFO is too old for a choice, and a new one may still come.
 
-    Replicas are asked often only once the primary is agreed to be down.  A single sentinel is elected in that moment.
+    Replicas are asked often only once the primary is down.  A single sentinel is elected in that moment.
     """
     period_ms = sentinel.timing["ping-period"]
     return now_ms - primary.failover_changed_ms <= 2 * period_ms and any(
@@ -158,7 +159,7 @@ def _wait_for_fence(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     safe = [each for each in fencing.safe_replicas(primary, fence) if each.priority != 0]
     if not safe:
         fencing.lift(sentinel, primary, fence)
-    _take_choice(sentinel, primary, min(safe, key=_worth, default=None), now_ms)
+    _take_choice(sentinel, primary, min(safe, key=worth, default=None), now_ms)
 
 
 def _take_choice(sentinel: Sentinel, primary: Instance, chosen: Instance | None, now_ms: int) -> None:
@@ -169,48 +170,6 @@ def _take_choice(sentinel: Sentinel, primary: Instance, chosen: Instance | None,
     primary.promoted = chosen
     _enter(primary, FailoverStep.SEND_PROMOTION, now_ms)
     sentinel.event("notice", "+failover-state-send-slaveof-noone", chosen)
-
-
-def longest_link_down_ms(primary: Instance, now_ms: int) -> int:
-    """A replica that has been without its primary for longer is not promoted."""
-    longest_down_ms = primary.settings.down_after_ms * 10
-    if primary.is_down:
-        # A primary that has come back as a replica counts as down only much later than its replicas lose it.
-        demoted_ms = primary.reported_role_ms if primary.reported_role == Role.REPLICA else now_ms
-        longest_down_ms += now_ms - min(primary.down_since_ms, demoted_ms)
-    return longest_down_ms
-
-
-def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_forced: bool = False) -> Instance | None:
-    """The replica to promote: reachable and in recent contact, then by priority, replication offset and run id.
-
-    A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
-    promotion, and only while the primary is down.
-    """
-    timing = sentinel.timing
-    longest_down_ms = longest_link_down_ms(primary, now_ms)
-    freshness_ms = timing["ping-period"] * 5 if primary.is_down else timing["info-period"] * 3
-    good = [
-        replica
-        for replica in primary.replicas.values()
-        if not replica.is_down
-        and replica.is_connected
-        and now_ms - replica.link.available_ms <= timing["ping-period"] * 5
-        and replica.priority != 0
-        and replica.info_ms
-        and now_ms - replica.info_ms <= freshness_ms
-        and replica.primary_link_down_ms <= longest_down_ms
-    ]
-    good = [each for each in good if not each.lacks_data] or (good if is_forced and primary.is_down else [])
-    good = [each for each in good if not each.link.refuses_promotion()] or good
-    good = [each for each in good if not each.is_over_limit] or good
-    # A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
-    return min([each for each in good if each.sync.takes_part()] or good, key=_worth, default=None)
-
-
-def _worth(replica: Instance) -> tuple[int, int, bool, bytes]:
-    """The sort key of a replica; the lowest is the best."""
-    return replica.priority, -replica.offset, not replica.run_id, replica.run_id
 
 
 def _send_promotion(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from miniredis.dispatch.problems import Finding, ProblemKind
-from miniredis.sentinel.failover import longest_link_down_ms
+from miniredis.sentinel.candidates import Objection, objection
 from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.quorum import check_quorum
 from miniredis.sentinel.state import Sentinel, address_text
@@ -64,9 +64,11 @@ class SentinelHealth:
     def does_each_server_obey(self) -> Iterator[Finding]:
         for instance in self.sentinel.instances():
             link, subject = instance.link, _title(instance)
-            if cause := _link_failure(instance):
+            if cause := _link_failure(instance) or _login_failure(instance):
                 yield Finding(LINK_FAILING, subject, cause, _link_remedy(instance, cause))
                 continue
+            if instance.primary is not None and instance.is_alias_of(instance.primary):
+                yield Finding(LINK_FAILING, subject, Objection.IS_PRIMARY, _alias_remedy(instance.primary))
             if link.refusals:
                 yield Finding(COMMAND_REFUSED, subject, _first_refusal(instance), _refusal_remedy(instance))
             if link.address_refusal:
@@ -112,7 +114,12 @@ def _link_failure(instance: Instance) -> str:
         return link.failure
     if instance.is_down:
         return "It does not answer PING" if link.unanswered_since_ms or not _is_demoted(instance) else NO_PRIMARY
-    return link.login_failure and f"The open connection works, but a new one would fail. {link.login_failure}"
+    return ""
+
+
+def _login_failure(instance: Instance) -> str:
+    failure = instance.link.login_failure
+    return failure and f"The open connection works, but a new one would fail. {failure}"
 
 
 def _is_demoted(instance: Instance) -> bool:
@@ -146,6 +153,13 @@ def _link_remedy(instance: Instance, cause: str) -> str:
     return (
         f"{start}  If the address is wrong, correct {prefix}announce-ip and {prefix}announce-port there.  After that, "
         f"or if it is gone for good, send SENTINEL RESET {name} to each sentinel."
+    )
+
+
+def _alias_remedy(primary: Instance) -> str:
+    return (
+        "Give each replica an address of its own in replica-announce-ip and replica-announce-port.  Then send SENTINEL "
+        f"RESET {primary.name} to each sentinel."
     )
 
 
@@ -185,7 +199,7 @@ def failover_verdict(sentinel: Sentinel, primary: Instance, now_ms: int) -> tupl
         if not can_authorise:
             sentences.append("Not enough available Sentinels to reach the majority and authorize a failover.")
         return " ".join(sentences + unfit), _quorum_remedy(primary)
-    reason, remedy = _why_no_successor(primary, now_ms)
+    reason, remedy = _why_no_successor(sentinel, primary, now_ms)
     if reason:
         verdict = f"NOGOODSLAVE {usable} usable Sentinels, but no suitable replica. {reason.rstrip('.')}."
         return verdict, remedy or NO_FAILOVER.remedy
@@ -215,7 +229,7 @@ def _why_no_voter(sentinel: Sentinel, other: Instance, now_ms: int) -> str:
     return "It sends no hellos about this primary" if now_ms - other.hello_ms > patience_ms else ""
 
 
-def _why_no_successor(primary: Instance, now_ms: int) -> tuple[str, str]:
+def _why_no_successor(sentinel: Sentinel, primary: Instance, now_ms: int) -> tuple[str, str]:
     """The reason and the remedy.  Both are empty also if there is no replica: that is the operator's choice."""
     if not primary.replicas and not primary.info and (primary.link.failure or primary.link.refusals):
         reason = primary.link.failure or _first_refusal(primary)
@@ -226,9 +240,10 @@ def _why_no_successor(primary: Instance, now_ms: int) -> tuple[str, str]:
         return reason, "Allow the user of that replica +replconf on the primary."
     reasons = []
     for replica in sorted(primary.replicas.values(), key=lambda each: each.priority == 0):
-        reason, remedy = _why_not_promotable(primary, replica, now_ms)
-        if not reason:
+        found = objection(sentinel, primary, replica, now_ms)
+        if found is None:
             return _why_no_takeover(primary), ""
+        reason, remedy = _explain(primary, replica, found)
         reasons.append((f"The {_title(replica)} is not usable. {reason}", remedy))
     return reasons[0] if reasons else ("", "")
 
@@ -250,21 +265,18 @@ def _why_no_takeover(primary: Instance) -> str:
     )
 
 
-def _why_not_promotable(primary: Instance, replica: Instance, now_ms: int) -> tuple[str, str]:
+def _explain(primary: Instance, replica: Instance, found: Objection) -> tuple[str, str]:
+    """The reason and the remedy."""
     see_there = "INFO problems on that replica has the cause."
-    if failure := _link_failure(replica):
+    if found in (Objection.UNREACHABLE, Objection.UNKNOWN):
+        failure = _link_failure(replica) or found
         return failure, _link_remedy(replica, failure)
-    if replica.priority == 0:
-        reason = "It has priority 0, by replica-priority or because its replication has stopped"
-        return reason, f"Set replica-priority above 0 on a replica.  If it is already: {see_there}"
-    if replica.link.refuses_promotion():
+    if found is Objection.IS_PRIMARY:
+        return found, _alias_remedy(primary)
+    if found is Objection.REFUSES:
         return _first_refusal(replica), _refusal_remedy(replica)
-    if replica.link.address_refusal:
-        return _uncertified(replica), ADDRESS_NOT_CERTIFIED.remedy
-    if replica.lacks_data:
-        forced = f"If the primary's data is gone for good, send SENTINEL FAILOVER {primary.name}."
-        return "It has never had the data", f"Start the primary.  {forced}" if primary.is_down else see_there
-    if replica.is_over_limit:
-        return "It has more data than its limit allows", "Raise its maxmemory or maxdisk to that of the primary."
-    is_outdated = replica.primary_link_down_ms > longest_link_down_ms(primary, now_ms)
-    return ("It has lost its primary too long ago", see_there) if is_outdated else ("", "")
+    if found is Objection.PRIORITY:
+        return found, f"Set replica-priority above 0 on a replica.  If it is already: {see_there}"
+    if found is Objection.NO_DATA and primary.is_down:
+        return found, f"Start the primary.  If its data is gone for good, send SENTINEL FAILOVER {primary.name}."
+    return found, see_there

@@ -14,7 +14,12 @@ class Information:
         self.role: Role | None = None
         #: Of a primary: (host, port) of each replica.
         self.replicas: list[tuple[str, int]] = []
+        #: Those of them that wait for a snapshot, or receive one.
+        self.syncing: set[tuple[str, int]] = set()
         self.has_nameless_replica = False
+        #: The record of replication/history.py; and whether that rests only on the keys of files without one.
+        self.lacks_data = False
+        self.is_data_guessed = False
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
@@ -24,13 +29,12 @@ class Information:
         self.priority = 100
         self.offset = 0
         self.is_announced = True
-        self.lacks_data = False
         self.is_over_limit = False
 
 
 def read_information(text: bytes) -> Information:
     """Parse INFO; unknown and invalid lines are ignored."""
-    found = Information()
+    found, record = Information(), b""
     for line in text.split(b"\r\n"):
         name, colon, value = line.partition(b":")
         if not colon:
@@ -56,15 +60,23 @@ def read_information(text: bytes) -> Information:
         elif name == b"replica_announced":
             found.is_announced = value != b"0"
         elif name == b"replica_has_data":
-            found.lacks_data = value == b"0"
+            record = value
         elif name.startswith(b"problem") and value.startswith(b"kind=replica_over_limit,"):
             found.is_over_limit = True
         else:
             _read_sync(found.sync, name, value)
-    # Redis and Valkey show -1 seconds until their first link, and a line for each database with keys.
-    if found.primary_link_down_ms < 0 and found.offset <= 1 and b":keys=" not in text:
-        found.lacks_data = True
+    found.lacks_data = record == b"0" if record else _seems_to_lack_data(found, text)
+    found.is_data_guessed = record == b"-1"
     return found
+
+
+def _seems_to_lack_data(found: Information, text: bytes) -> bool:
+    """For Redis and Valkey, which keep no record: they have no keys, and have not replicated since their start."""
+    if b":keys=" in text:
+        return False
+    if found.role == Role.PRIMARY:
+        return b"repl_backlog_active:0" in text
+    return found.primary_link_down_ms < 0 and found.offset <= 1
 
 
 def _read_sync(facts: SyncFacts, name: bytes, value: bytes) -> None:
@@ -100,5 +112,7 @@ def _read_replica(found: Information, value: bytes) -> None:
     number = _number(port)
     if host and 0 < number <= 65535:
         found.replicas.append((host.decode("latin-1"), number))
+        if fields.get(b"state", b"online") != b"online":
+            found.syncing.add(found.replicas[-1])
     elif number == 0 and fields.get(b"offset") == b"0":  # tools that copy the stream have no port, but acknowledge
         found.has_nameless_replica = True

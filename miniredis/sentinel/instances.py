@@ -17,7 +17,7 @@ from miniredis.resp.errors import ReplyError
 _REFUSALS: Final = ("NOPERM", "ERR unknown command")
 #: Commands whose first argument belongs to their name.
 _CONTAINERS: Final = (b"CONFIG", b"CLIENT", b"SENTINEL")
-#: The commands without which a replica is not promoted.
+#: The commands of a promotion.
 _OF_PROMOTION: Final = frozenset(["INFO", "MULTI", "SLAVEOF", "CONFIG REWRITE", "CLIENT KILL", "EXEC"])
 #: The commands that are sent or rehearsed regularly, so that the end of a refusal shows.
 _REPEATED: Final = _OF_PROMOTION | {"PUBLISH", "SUBSCRIBE", "SENTINEL IS-MASTER-DOWN-BY-ADDR"}
@@ -117,14 +117,16 @@ class InstanceLink:
         self.failure = ""
         #: Why the connection of the last rehearsal has failed; empty if it has logged in.
         self.login_failure = ""
-        #: Of a sentinel: when a rehearsal has last opened a connection to it.
-        self.login_tried_ms: int = 0
+        #: No rehearsal opens a connection before this time.
+        self.next_login_ms: int = 0
         #: The errors for commands that the server refuses, by their names.
         self.refusals: dict[str, str] = {}
         #: Why the certificate of the server would be refused at its announced address; empty if it would not.
         self.address_refusal = ""
         #: Of a sentinel: it reports that it cannot take part in a failover.
         self.is_disabled = False
+        #: Of a sentinel: the connection on which it has refused INFO.
+        self.without_info: Channel | None = None
         #: The connection of a running rehearsal (rehearsal.py), and when the last one began.
         self.rehearsal: Channel | None = None
         self.rehearsed_ms: int = 0
@@ -139,7 +141,9 @@ class InstanceLink:
             self.refusals.pop(name, None)
 
     def refuses_promotion(self) -> bool:
-        return not _OF_PROMOTION.isdisjoint(self.refusals)
+        """One refused command aborts the transaction.  Without MULTI there is none, and SLAVEOF runs alone."""
+        needed = {"INFO", "SLAVEOF"} if "MULTI" in self.refusals else _OF_PROMOTION
+        return not needed.isdisjoint(self.refusals)
 
     def is_broken(self, kind: Role) -> bool:
         """Whether a needed connection is missing."""
@@ -259,6 +263,8 @@ class Instance:
         self.offset: int = 0
         self.is_announced = True
         self.lacks_data = False
+        #: It was found during a full sync, which it has not finished: its data may be that of another primary.
+        self.is_new = False
         self.is_over_limit = False
         self.primary_changed_ms: int = now_ms
         self.reconf = Reconfiguration.NONE
@@ -285,6 +291,11 @@ class Instance:
     @property
     def is_connected(self) -> bool:
         return not self.link.is_broken(self.kind)
+
+    def is_alias_of(self, other: Instance) -> bool:
+        """Whether the same primary answers at both addresses.  Servers of tests may share their run id."""
+        is_same_history = self.reported_role == Role.PRIMARY and self.sync.replication_id == other.sync.replication_id
+        return is_same_history and bool(self.run_id) and self.run_id == other.run_id
 
     def as_named_there(self, argv: list[bytes]) -> list[bytes]:
         """A command with the name that `sentinel rename-command` gives it."""

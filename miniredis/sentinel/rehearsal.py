@@ -19,7 +19,10 @@ from miniredis.sentinel.state import AFTER_ROLE_CHANGE, Sentinel, ignore
 #: The interval between rehearsals on a server, and the one while it refuses the login or a command.
 PERIOD_MS: Final = 15_000
 RETRY_MS: Final = 3_000
-_REFUSED_LOGINS: Final = (b"NOAUTH", b"WRONGPASS", b"DENIED")
+#: The pause after a server had no room for the connection, since it counts and reports each one that it refuses.
+NO_ROOM_MS: Final = 600_000
+NO_ROOM: Final = "ERR max number of clients"
+_REFUSED_LOGINS: Final = ("NOAUTH", "WRONGPASS", "DENIED", NO_ROOM)
 
 
 def rehearse(sentinel: Sentinel, now_ms: int) -> None:
@@ -31,11 +34,11 @@ def rehearse(sentinel: Sentinel, now_ms: int) -> None:
         else:
             period_ms = RETRY_MS if link.refusals or link.login_failure else PERIOD_MS
         is_ready = link.has_answered and not link.unanswered_since_ms and not (instance.primary or instance).in_failover
-        if is_ready and not 0 <= now_ms - link.rehearsed_ms < period_ms:
+        if is_ready and now_ms - link.rehearsed_ms >= period_ms:
             link.rehearsed_ms = now_ms
             if instance.kind == Role.SENTINEL:
                 _ask_sentinel(sentinel, instance, now_ms)
-            else:
+            elif now_ms >= link.next_login_ms:
                 _queue_promotion(sentinel, instance)
 
 
@@ -45,6 +48,8 @@ def _ask_sentinel(sentinel: Sentinel, other: Instance, now_ms: int) -> None:
     def take_problems(reply: object) -> None:
         other.link.is_disabled = isinstance(reply, bytes) and is_disabled(reply)
         other.link.refusals.pop("INFO", None)
+        if isinstance(reply, ReplyError):  # each refusal counts as an error there
+            other.link.without_info = other.link.commands
 
     def take_pong(reply: object) -> None:
         _note_login(other.link, reply)
@@ -54,9 +59,10 @@ def _ask_sentinel(sentinel: Sentinel, other: Instance, now_ms: int) -> None:
     address = other.primary.address
     place = [sentinel.shown(address).encode(), b"%d" % address.port]
     sentinel.send(other, [b"SENTINEL", b"is-master-down-by-addr", *place, b"0", b"*"], ignore)
-    sentinel.send(other, [b"INFO", b"problems"], take_problems)
-    if other.link.login_failure or not 0 <= now_ms - other.link.login_tried_ms < PERIOD_MS:
-        other.link.login_tried_ms = now_ms
+    if other.link.without_info is not other.link.commands:
+        sentinel.send(other, [b"INFO", b"problems"], take_problems)
+    if other.link.login_failure or now_ms >= other.link.next_login_ms:
+        other.link.next_login_ms = now_ms + PERIOD_MS
         _connect(sentinel, other).send([b"PING"], take_pong)
 
 
@@ -66,7 +72,8 @@ def _connect(sentinel: Sentinel, instance: Instance) -> Channel:
 
     def lost(cause: str) -> None:
         if link.rehearsal is channel:
-            link.rehearsal, link.login_failure = None, cause
+            link.rehearsal = None
+            _note_failure(link, cause)
 
     _end(link)
     channel = link.rehearsal = sentinel.environment.connect(instance, ignore, lost)
@@ -74,9 +81,15 @@ def _connect(sentinel: Sentinel, instance: Instance) -> Channel:
 
 
 def _note_login(link: InstanceLink, reply: object) -> None:
-    link.login_failure = ""
-    if isinstance(reply, ReplyError) and (reply.code() in _REFUSED_LOGINS or b"max number of clients" in reply.message):
-        link.login_failure = f"It answers {error_text(reply)}"
+    text = error_text(reply) if isinstance(reply, ReplyError) else ""
+    _note_failure(link, f"It answers {text}" if text.startswith(_REFUSED_LOGINS) else "")
+
+
+def _note_failure(link: InstanceLink, cause: str) -> None:
+    link.login_failure = "" if NO_ROOM in cause else cause
+    if NO_ROOM in cause:
+        link.next_login_ms = link.rehearsed_ms + NO_ROOM_MS
+        _end(link)
 
 
 def _queue_promotion(sentinel: Sentinel, server: Instance) -> None:

@@ -55,7 +55,7 @@ class SentinelService(Service):
     def __init__(self, engine: Engine, reactor: Any) -> None:
         self.engine = engine
         self.reactor = reactor
-        self.sentinel = Sentinel(self, engine.random, own_port(engine.config))
+        self.sentinel = self._read_state()
         self.health = SentinelHealth(self.sentinel, self.now_ms)
         self.wrap: Wrap = without_tls
         self._loop = self._new_loop()
@@ -66,7 +66,15 @@ class SentinelService(Service):
         self._scripts: dict[int, subprocess.Popen[bytes]] = {}
         engine.parts.add(self)
         engine.role.mode = b"sentinel"
-        read_state(self.sentinel, engine.config.lines("sentinel"), self.now_ms())
+
+    def _read_state(self) -> Sentinel:
+        sentinel = Sentinel(self, self.engine.random, own_port(self.engine.config))
+        read_state(sentinel, self.engine.config.lines("sentinel"), self.now_ms())
+        return sentinel
+
+    def load_state(self) -> None:
+        """Read the configuration again, before the start."""
+        self.sentinel = self.health.sentinel = self._read_state()
 
     def now_ms(self) -> int:
         """The sentinel's only clock.  It is monotonic, and not comparable with Unix time."""

@@ -150,11 +150,16 @@ class Sentinel:
             if channel is not None:
                 channel.close()
 
-    def renew_links(self, instances: list[Instance]) -> None:
-        """Connect again at the next tick, so that a new password or certificate takes effect."""
-        for instance in instances:
-            self.disconnect(instance.link)
-            instance.link.tried_ms = 0
+    def renew_links(self, instances: list[Instance], *, is_other_user: bool = False) -> None:
+        """Let a new password, certificate or name of a command take effect.
+
+        A link that works stays, and a rehearsal tries the new setting.  Otherwise a wrong one would cause a failover.
+        """
+        for link in [each.link for each in instances]:
+            link.rehearsed_ms = link.next_login_ms = 0
+            if is_other_user or link.refusals or link.failure or not link.has_answered:
+                self.disconnect(link)
+                link.tried_ms = 0
 
     def remove_primary(self, name: str) -> None:
         for instance in self.primaries.pop(name).members():

@@ -148,7 +148,7 @@ class _Commands:
         if link.commands is not self.channel:
             return
         link.is_open = True
-        link.rehearsed_ms, link.login_failure = 0, ""
+        link.rehearsed_ms, link.next_login_ms, link.login_failure = 0, 0, ""
         for owner in link.owners:
             if reached:
                 owner.address.ip = reached
@@ -209,10 +209,11 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
         instance.kind == Role.REPLICA
         and primary is not None
         and (
-            primary.is_agreed_down
+            primary.is_down
             or primary.in_failover
             or instance.primary_link_down_ms
             or instance.lacks_data
+            or instance.is_new
             or instance.is_over_limit
             # Or it must be reconfigured as soon as other sentinels confirm the new primary.
             or (instance.was_primary and instance.reported_role == Role.PRIMARY)
@@ -324,6 +325,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         if instance.run_id:
             if instance.kind == Role.PRIMARY and instance.settings.reboot_down_after_ms:
                 instance.rebooted_ms = now_ms
+            instance.offset = 0  # as a primary it reports none, and that of its last process no longer holds
             sentinel.event("notice", "+reboot", instance)
         instance.run_id = information.run_id
     if instance.kind == Role.PRIMARY:
@@ -331,9 +333,14 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         for host, port in information.replicas:
             replica = sentinel.add_replica(instance, Address(host, port), now_ms)
             if replica is not None:
+                replica.is_new = (host, port) in information.syncing
                 sentinel.event("notice", "+slave", replica)
                 sentinel.save()
-    instance.lacks_data, instance.is_over_limit = information.lacks_data, information.is_over_limit
+    history = (instance.primary or instance).sync.replication_id
+    if information.primary_link_up or information.sync.replication_id == history:
+        instance.is_new = False
+    instance.lacks_data = information.lacks_data or (instance.is_new and information.is_data_guessed)
+    instance.is_over_limit = information.is_over_limit
     if information.role == Role.REPLICA:
         _take_replication(instance, information, now_ms)
     instance.info_ms = now_ms
@@ -376,7 +383,7 @@ def _replica_is_primary(sentinel: Sentinel, primary: Instance, replica: Instance
         if replica.sync.is_leading or not replica.sync.takes_part():
             failover.promoted_reports(sentinel, primary, replica, now_ms)
         return
-    if replica.is_promoted or not looks_sane(sentinel, primary, now_ms):
+    if replica.is_promoted or replica.is_alias_of(primary) or not looks_sane(sentinel, primary, now_ms):
         return
     # Another sentinel may have promoted it, and its hello will say so: usually wait for several hellos.  Do not wait
     # for an old primary once most sentinels name the new one, because all writes it accepts will be lost.

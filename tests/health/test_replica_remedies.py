@@ -36,7 +36,7 @@ async def test_a_missing_password_a_wrong_one_and_one_too_many(site):
 
 
 @ends_healthy
-async def test_a_password_that_changes_while_the_link_is_up_takes_effect_on_the_link(site):
+async def test_a_password_that_changes_while_the_link_is_up_is_tried_beside_that_link(site):
     primary, replica = await start_pair(site)
     await primary.run("ACL SETUSER copier on >private +psync +replconf", "CONFIG SET requirepass private-too")
     await lists(replica, "peer_login_failing", "a new one would fail", "NOAUTH", "masterauth")
@@ -45,8 +45,7 @@ async def test_a_password_that_changes_while_the_link_is_up_takes_effect_on_the_
     assert replica.figure("master_link_status") == "up"
     await replica.run("CONFIG SET masterauth private")
     await mended(site)
-    await primary.repeat("CLIENT LIST TYPE replica", "user=copier")
-    assert primary.figure("sync_full") == "1"
+    assert (primary.figure("sync_full"), primary.figure("sync_partial_ok")) == ("1", "0")
     await primary.run("ACL SETUSER copier -psync")
     await lists(replica, "peer_login_failing", "PSYNC", "ACL SETUSER")
     await primary.run("ACL SETUSER copier +psync")
@@ -106,9 +105,47 @@ async def test_two_servers_follow_each_other(site):
 @ends_healthy
 async def test_a_replica_announces_a_wrong_port_and_the_right_one_takes_effect_on_the_link(site):
     primary, replica = await start_pair(site, replica_announce_port=7000)
-    await lists(replica, "peer_login_failing", "announces", "replica-announce-port")
+    await primary.connect("SUBSCRIBE __sentinel__:hello")
+    await lists(primary, "peer_login_failing", "After a failover", "replica-announce-port")
     await replica.run("CONFIG SET replica-announce-port 0")
     await primary.shows(slave0=".*port=6379.*")
+
+
+@ends_healthy
+async def test_two_replicas_announce_one_address(site):
+    primary, first = await start_pair(site)
+    second = await site.start_replica(primary, replica_announce_ip=first.host)
+    await primary.connect("SUBSCRIBE __sentinel__:hello")
+    await lists(primary, "peer_login_failing", "2 replicas announce", "replica-announce-ip")
+    await second.run("CONFIG SET replica-announce-ip ''")
+
+
+@ends_healthy
+async def test_a_user_that_may_only_sync_keeps_its_link(site):
+    primary = await site.start()
+    await primary.run("ACL SETUSER copier on >private +sync +replconf +ping")
+    replica = await site.start_replica(primary, masteruser="copier", masterauth=PRIVATE)
+    await primary.run("ACL SETUSER copier +psync")  # trials succeed now, as they always do at a Redis
+    await stays_healthy(site, 12)
+    assert replica.figure("master_total_sync_attempts") == "1"
+
+
+async def test_a_replica_is_not_blamed_when_its_primary_is_past_the_same_limit(site):
+    primary, replica = await start_pair(site, maxmemory="2mb")
+    await primary.run("SETRANGE private 3000000 x")
+    await site.sleep(17)
+    assert replica.problems() == set()
+    await replica.run("CONFIG SET maxmemory 1mb")
+    await lists(replica, "replica_over_limit", "Raise maxmemory")
+
+
+async def test_trials_do_not_keep_a_full_server_refusing(site):
+    primary, replica = await start_pair(site)
+    sentinel = await site.start_sentinel(primary)
+    await primary.run("CONFIG SET maxclients 3")
+    await site.sleep(30)
+    assert primary.figure("rejected_connections") == "2"
+    assert replica.problems() == sentinel.problems() == set()
 
 
 @ends_healthy
@@ -125,7 +162,7 @@ async def test_tls_on_one_side_only(site):
 
 
 @ends_healthy
-async def test_certificates_of_another_authority_and_for_another_host_are_replaced_on_the_link(site):
+async def test_certificates_of_another_authority_and_for_another_host_are_replaced(site):
     primary, replica = certify(site.add(), authority="foreign"), certify(site.add(), "10.0.0.9")
     await primary.boot(tls_auto_reload_interval=1)
     await replica.boot(replicaof=f"{primary.host} 6380", tls_replication="yes", tls_auto_reload_interval=1)
@@ -135,7 +172,8 @@ async def test_certificates_of_another_authority_and_for_another_host_are_replac
     await replica.shows(20, master_link_status="up")
     certify(replica)
     await mended(site)
-    await primary.shows(sync_partial_ok=1)
+    await site.sleep(3)
+    await primary.shows(sync_full=1, sync_partial_ok=0)
 
 
 @ends_healthy

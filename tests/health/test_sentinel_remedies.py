@@ -84,9 +84,36 @@ async def test_the_only_replica_has_priority_0_and_then_too_little_room(site):
     sentinel = await site.start_sentinel(primary)
     await lists(sentinel, "sentinel_cannot_fail_over", "Set replica-priority above 0")
     await replica.run("CONFIG SET replica-priority 100 maxmemory 1mb")
-    await lists(sentinel, "sentinel_cannot_fail_over", "Raise its maxmemory")
-    await sentinel.repeat("SENTINEL CKQUORUM m", "NOGOODSLAVE.*limit", within_s=0.1)
+    await lists(replica, "replica_over_limit", "Raise maxmemory")
+    await site.sleep(10)
+    assert (await sentinel.run("SENTINEL CKQUORUM m")).startswith(b"OK") and not sentinel.problems()
+    await sentinel.run("SENTINEL FAILOVER m")
+    await replica.shows(role="master")
     await replica.run("CONFIG SET maxmemory 0")
+
+
+@ends_healthy
+async def test_a_replica_announces_the_address_of_its_primary(site):
+    primary = await site.start(**PASSWORDS)
+    replica = await site.start_replica(primary, replica_announce_ip=primary.host, **PASSWORDS)
+    sentinel = await site.start_sentinel(primary, 1, LOGIN)
+    await lists(sentinel, "sentinel_link_failing", "the primary itself", "replica-announce-ip", "SENTINEL RESET m")
+    assert (await sentinel.reply("SENTINEL CKQUORUM m")).startswith(b"NOGOODSLAVE")
+    await site.sleep(8)
+    assert "slaveof" not in str(primary.info("commandstats"))
+    await replica.run("CONFIG SET replica-announce-ip ''")
+    await primary.shows(slave0=f"ip={replica.host},.*")
+    await sentinel.run("SENTINEL RESET m")
+
+
+@ends_healthy
+async def test_a_wrong_password_does_not_end_the_links_that_work(site):
+    primary, _ = await start_pair(site, **PASSWORDS)
+    sentinel = await site.start_sentinel(primary, 1, LOGIN)
+    await sentinel.run("SENTINEL SET m auth-pass wrong")
+    await lists(sentinel, "sentinel_link_failing", "a new one would fail")
+    assert "+sdown" not in sentinel.log()
+    await sentinel.run("SENTINEL SET m auth-pass private")
 
 
 @ends_healthy

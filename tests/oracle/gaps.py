@@ -77,9 +77,8 @@ OWN_FIELDS: Final = (
     "forkless_delayed_commands",
     "forkless_longest_slice_usec",
     "problems",
+    "replica_has_data",
 )
-#: Own fields that only a replica has.
-OWN_REPLICA_FIELDS: Final = ("replica_has_data",)
 
 #: Fields of INFO that came with Redis 8.
 REDIS_8_FIELDS: Final = (

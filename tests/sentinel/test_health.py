@@ -17,7 +17,7 @@ from miniredis.config.reader import ConfigError, read_lines
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.environment import TimeSource
 from miniredis.resp.errors import ReplyError
-from miniredis.sentinel.failover import select_replica
+from miniredis.sentinel.candidates import select_replica
 from miniredis.sentinel.link import TcpChannel
 from miniredis.sentinel.service import SentinelService
 from miniredis.testing.memory import START_MS, MemoryServer
@@ -57,9 +57,11 @@ class Group:
 
     def __init__(self, sentinels: int = 1, quorum: int = 1, more: str = "", has_replica: bool = True) -> None:
         self.wires = Wires()
-        self.servers = {port: MemoryServer() for port in (PRIMARY, REPLICA)}
+        self.servers = {port: MemoryServer(seed=port) for port in (PRIMARY, REPLICA)}
         for port, server in self.servers.items():
             self.listen(port, server.engine)
+        following = [("role", "slave"), ("master_host", "127.0.0.1"), ("master_port", PRIMARY)]
+        self.servers[REPLICA].engine.stats.info_sources[b"replication"] = [lambda: following]
         text = f"sentinel monitor m 127.0.0.1 {PRIMARY} {quorum}\nsentinel down-after-milliseconds m 2000\n{more}\n"
         text += f"sentinel known-replica m 127.0.0.1 {REPLICA}\n" * has_replica
         self.logged: list[str] = []
@@ -185,25 +187,25 @@ def test_a_right_that_a_failover_needs_is_missed_beforehand(group, right):
     admin = group.servers[REPLICA].connect()
     admin.call(b"ACL", b"SETUSER", b"default", b"-" + right.encode())
     assert f"It refuses {right.upper().replace('|', ' ')}" in group.after(2)["sentinel_command_refused"]
-    assert group.verdict().startswith("-NOGOODSLAVE")
+    assert group.verdict().startswith("+OK" if right == "multi" else "-NOGOODSLAVE")  # then SLAVEOF runs alone
     admin.call(b"ACL", b"SETUSER", b"default", b"+@all")
     assert group.after(6) == {}
     assert b"slaveof:calls=1" not in admin.call(b"INFO", b"commandstats")
 
 
-def test_a_name_that_is_announced_as_an_uncertified_address_prevents_a_failover(monkeypatch):
+def test_a_name_that_is_announced_as_an_uncertified_address_is_listed(monkeypatch):
     monkeypatch.setattr(TcpChannel, "refusal_as", lambda self, host: f"The certificate is not for {host}")
     group = Group()
     group.after(1)
     (replica,) = group.first.sentinel.primaries["m"].replicas.values()
     replica.address.host = "db.example"
-    assert "announce-hostnames yes" in group.after(1)["sentinel_announces_uncertified_address"]
-    assert "is not for 127.0.0.1" in group.verdict()
+    listed = group.after(1)["sentinel_announces_uncertified_address"]
+    assert "is not for 127.0.0.1" in listed and "announce-hostnames yes" in listed
     Client(group.first)("SENTINEL CONFIG SET announce-hostnames yes")
     assert group.after(1) == {}
 
 
-def test_a_replica_that_accepts_the_promotion_is_preferred():
+def test_a_replica_that_refuses_the_promotion_is_passed_over():
     world = small_world(sentinels=1, quorum=1)
     sentinel = world.sentinels()[0].sentinel
     primary = sentinel.primaries["m"]

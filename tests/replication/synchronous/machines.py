@@ -167,7 +167,7 @@ class Server(Node):
             self.replication.stop()
             self.files.snapshot = self.save()
             if isinstance(log, SlowLog):
-                self.files.base, self.files.log = self._dump(), log.annotation
+                self.files.base, self.files.log = self._dump(), b"".join(log.annotations.values())
         self.crash()
         if how == Restart.WIPE:
             return Files(primary=self.files.primary)

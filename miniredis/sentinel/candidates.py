@@ -1,0 +1,72 @@
+"""Judges the replicas of a primary.  The failover, SENTINEL CKQUORUM and the problems all ask `objection`.
+
+An *objection* rules a replica out.  Whatever only makes one replica worse than another belongs in `select_replica`, and
+never in a verdict: a sentinel must not warn of a failover that it would make.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from miniredis.sentinel.instances import Instance, Role
+from miniredis.sentinel.state import Sentinel
+
+
+class Objection(StrEnum):
+    """Why a replica is not promoted."""
+
+    UNREACHABLE = "It does not answer"
+    IS_PRIMARY = "It is the primary itself: a replica announces an address that leads there"
+    REFUSES = "It refuses a command of the promotion"
+    UNKNOWN = "It has not answered INFO lately"
+    PRIORITY = "It has priority 0, by replica-priority or because its replication has stopped"
+    OUTDATED = "It has lost its primary too long ago"
+    NO_DATA = "It has never had the data"
+
+
+def objection(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: int) -> Objection | None:
+    recent_ms = sentinel.timing["ping-period"] * 5
+    freshness_ms = recent_ms if primary.is_down else sentinel.timing["info-period"] * 3
+    if replica.is_down or not replica.is_connected or now_ms - replica.link.available_ms > recent_ms:
+        return Objection.UNREACHABLE
+    if replica.is_alias_of(primary):
+        return Objection.IS_PRIMARY
+    if replica.link.refuses_promotion():
+        return Objection.REFUSES
+    if not replica.info_ms or now_ms - replica.info_ms > freshness_ms:
+        return Objection.UNKNOWN
+    if replica.priority == 0:
+        return Objection.PRIORITY
+    if replica.primary_link_down_ms > _longest_link_down_ms(primary, now_ms):
+        return Objection.OUTDATED
+    return Objection.NO_DATA if replica.lacks_data else None
+
+
+def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
+    longest_down_ms = primary.settings.down_after_ms * 10
+    if primary.is_down:
+        # A primary that has come back as a replica counts as down only much later than its replicas lose it.
+        demoted_ms = primary.reported_role_ms if primary.reported_role == Role.REPLICA else now_ms
+        longest_down_ms += now_ms - min(primary.down_since_ms, demoted_ms)
+    return longest_down_ms
+
+
+def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_forced: bool = False) -> Instance | None:
+    """The best replica against which there is no objection.
+
+    A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
+    promotion, and only while the primary is down.
+    """
+    judged = {each: objection(sentinel, primary, each, now_ms) for each in primary.replicas.values()}
+    good = [each for each, found in judged.items() if found is None]
+    if not good and is_forced and primary.is_down:
+        good = [each for each, found in judged.items() if found is Objection.NO_DATA]
+    # A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
+    return min(
+        good, key=lambda each: (each.is_new, each.is_over_limit, not each.sync.takes_part(), worth(each)), default=None
+    )
+
+
+def worth(replica: Instance) -> tuple[int, int, bool, bytes]:
+    """The order of Redis: by priority, replication offset and run id.  The lowest is the best."""
+    return replica.priority, -replica.offset, not replica.run_id, replica.run_id

@@ -1,0 +1,113 @@
+"""A failover chooses a server by its record of having had the data, whatever its role and its number of keys."""
+
+import pytest
+
+from health.mistakes import start_pair
+from miniredis.sentinel.information import read_information
+
+LOG = {"appendonly": "yes", "appendfsync": "always"}
+#: The settings of a server, and the command after which its files are complete.
+FILES = {
+    "snapshot": ({}, "SAVE"),
+    "log": (LOG, "PING"),
+    "rewritten log": (LOG, "BGREWRITEAOF"),
+    "log of commands": (LOG | {"aof_use_rdb_preamble": "no"}, "BGREWRITEAOF"),
+    "checkpoints": (LOG | {"hot_memory": "1mb"}, "BGREWRITEAOF"),
+}
+
+
+async def restart(server, command="PING", **settings):
+    await server.site.sleep(0.3)
+    await server.settle()
+    await server.run(command)
+    await server.settle()
+    server.kill()
+    await server.boot(**settings)
+
+
+@pytest.mark.parametrize("files", FILES)
+async def test_the_record_is_stored_with_data_that_has_no_keys(site, files):
+    settings, command = FILES[files]
+    primary, replica = await start_pair(site, **settings)
+    await restart(replica, command, replicaof=None)
+    await restart(primary, command)
+    assert [each.figure("replica_has_data") for each in (primary, replica)] == ["1", "1"]
+
+
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+async def test_keys_do_not_make_up_for_a_sync(site, files):
+    settings, command = FILES[files]
+    server = await site.start(**settings)
+    await server.run("SET stray v", "REPLICAOF 10.0.0.9 6379")
+    await restart(server, command)
+    assert (await server.run("DBSIZE"), server.figure("replica_has_data")) == (1, "0")
+
+
+async def test_a_replica_that_restarts_as_an_empty_primary_is_passed_over(site):
+    primary, emptied = await start_pair(site, replica_priority=1)
+    await primary.run("SET k v")
+    full = await site.start_replica(primary)
+    await site.start_sentinel(primary)
+    await restart(emptied, replicaof=None)
+    await emptied.run("SET stray v")
+    primary.kill()
+    await full.shows(role="master")
+    await emptied.repeat("GET k", "b'v'", within_s=20)
+
+
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+async def test_a_former_primary_with_the_only_copy_is_promoted_again(site, files):
+    settings, command = FILES[files]
+    old = await site.start(**settings)
+    await old.run("SET k v", command)  # this snapshot is older than the first replica
+    new = await site.start_replica(old, repl_diskless_sync_delay=100)
+    await site.start_sentinel(old)
+    await site.sleep(1)
+    old.kill()
+    await new.shows(role="master")
+    await site.sleep(1)
+    await old.boot()
+    await old.shows(20, role="slave")
+    new.kill()
+    await old.shows(20, role="master")
+    assert await old.run("GET k") == b"v"
+
+
+async def test_a_new_replica_with_files_of_its_own_is_not_promoted_before_its_first_sync(site):
+    primary, stranger = await site.start(repl_diskless_sync_delay=100), await site.start()
+    await stranger.run("SET other v")
+    await restart(stranger, "SAVE")
+    await stranger.run(f"REPLICAOF {primary.host} 6379")
+    await primary.shows(connected_slaves=1)
+    sentinel = await site.start_sentinel(primary)
+    primary.kill()
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    assert not stranger.is_primary
+
+
+async def test_wait_counts_a_first_replica_only_when_it_has_acknowledged(site):
+    primary = await site.start()
+    await primary.run("SET k v")
+    replica = await primary.connect("REPLCONF listening-port 7000")
+    replica.dataReceived = lambda snapshot: None
+    replica.send("PSYNC ? -1")
+    await primary.shows(slave0=".*state=online.*")
+    assert await primary.run("MULTI", "WAIT 1 0", "EXEC") == [0]
+    replica.send("REPLCONF ACK 0 FACK 0")  # it has loaded the snapshot, but has nothing on its disk
+    await site.sleep(0.1)
+    assert await primary.run("MULTI", "WAIT 1 0", "WAITAOF 0 1 0", "EXEC") == [1, [0, 0]]
+
+
+@pytest.mark.parametrize(
+    ("lines", "lacks_data"),
+    [
+        ("role:master repl_backlog_active:0", True),
+        ("role:master repl_backlog_active:1", False),
+        ("role:master repl_backlog_active:0 db0:keys=1", False),
+        ("role:master repl_backlog_active:0 replica_has_data:1", False),
+        ("role:slave master_link_down_since_seconds:-1 slave_repl_offset:1", True),
+        ("role:slave master_link_down_since_seconds:-1 replica_has_data:0 db0:keys=1", True),
+    ],
+)
+def test_keys_count_only_for_a_server_without_a_record(lines, lacks_data):
+    assert read_information(lines.replace(" ", "\r\n").encode()).lacks_data == lacks_data
