@@ -183,10 +183,13 @@ class SharedLink:
         if isinstance(reply, ReplyError) or not isinstance(reply, Exception):
             self._silent_s = 0.0
 
+    def is_open(self) -> bool:
+        target = self._requests.target
+        return target is not None and not target.has_ended
+
     def lacks(self, command: bytes, now_ms: int) -> bool:
         """Whether the node has lately refused this command as unknown, and has not restarted since."""
-        target = self._requests.target
-        if target is None or target.has_ended:
+        if not self.is_open():
             self.unknown.clear()
         return self.unknown.get(command, 0) > now_ms
 
@@ -231,6 +234,9 @@ class SharedLinks:
         if old is not None:
             old.close(NotSent("the address or the password has changed"))
         return link
+
+    def is_open(self, node: ClusterNode) -> bool:
+        return node in self._links and self._links[node].is_open()
 
     def is_old(self, node: ClusterNode, command: bytes) -> bool:
         """Whether the node was lately found not to know orders with this command."""

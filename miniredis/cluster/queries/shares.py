@@ -148,7 +148,9 @@ class Share:
     def report(self) -> list[object]:
         view = self.world.view
         offset = [[OFFSET, self.world.offset()]] if view is not None and view.myself.is_replica else []
-        return [int(self._has_copy), self._declined, self._leaving, [*self.notes, *offset]]
+        # A replica that has restarted from its files cannot answer yet, but its shard is not down.
+        has_copy = self._has_copy or not self.world.lacks_data()
+        return [int(has_copy), self._declined, self._leaving, [*self.notes, *offset]]
 
 
 def keys_in(database: Database, slot: int) -> list[bytes]:

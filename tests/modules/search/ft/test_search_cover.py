@@ -10,6 +10,7 @@ from twisted.internet.defer import Deferred
 
 from miniredis.cluster.queries.gathering import SHARD_MISSING
 from miniredis.cluster.queries.shared_links import CONNECTIONS_PER_NODE
+from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.keyspace.slots import key_slot
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands import shard_commands
@@ -421,6 +422,24 @@ def test_a_replica_that_stalls_is_waited_for():
     for replica in replicas:
         replica.is_paused = True
     assert count_after(world, asked, 4, lambda: setattr(replicas[-1], "is_paused", False)) == b"*1\r\n:10\r\n"
+
+
+def test_a_replica_that_says_only_busy_keeps_its_shard_from_being_left_out():
+    world = shards_with_documents()
+    asked, lost = world.primary(0), world.primary(1)
+    replicas = replicas_of(world, lost)
+    for node in world.nodes.values():
+        node.call("CONFIG", "SET", "cluster-node-timeout", 2000, "cluster-require-full-coverage", "no")
+    lost.end(Restart.CRASH)
+    assert count_at(asked) == b"*1\r\n:10\r\n"
+    for replica in replicas:  # as during a long script
+        replica.engine.admission.gates |= GATE_BUSY
+        participant = world.cluster(replica).participant
+        participant.receive = participant.tick = lambda *frame: None
+    client = Client(asked)
+    early = client.port.call(*b"FT.SEARCH i * LIMIT 0 0".split())
+    world.run(12)
+    assert (early + client.received()).startswith(b"-CLUSTERDOWN")
 
 
 @pytest.mark.parametrize("knows_it", [True, False])
