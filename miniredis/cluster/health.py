@@ -8,6 +8,7 @@ from typing import Final
 from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.protocol.elections import Obstacle
+from miniredis.cluster.protocol.membership import OWN_ID
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, NOFAILOVER, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import Ranges, ranges_of
 from miniredis.dispatch.problems import Finding, ProblemKind
@@ -16,8 +17,8 @@ from miniredis.server.outgoing import CLOSED, remedy_for
 
 LINK_FAILING: Final = ProblemKind(
     "cluster_link_failing",
-    "Start that node.  If it runs, open the way to its bus port, or correct its cluster-announce-ip and "
-    "cluster-announce-bus-port.",
+    "Start that node.  If it runs at another address now, send CLUSTER MEET with that address.  Otherwise open the way "
+    "to its bus port, or correct its cluster-announce-ip and cluster-announce-bus-port.",
 )
 MEET_FAILED: Final = ProblemKind("cluster_meet_failed", "Check the address and its bus port, then repeat CLUSTER MEET.")
 NO_ADDRESS: Final = ProblemKind(
@@ -226,6 +227,8 @@ def _shown(ranges: Ranges) -> str:
 def _explain(node: ClusterNode) -> tuple[str, str]:
     """The cause of a node's silence, and the remedy if the cause has one."""
     cause = node.link_failure or "It does not answer on the bus"
+    if cause == OWN_ID:
+        return cause, "Stop the node that was started from the copy, and start it with an empty folder."
     if cause == CLOSED or "cluster-secret" in cause:
         return cause, "Give both nodes the same cluster-secret and tls-cluster; the other node's log may say more."
     return cause, remedy_for(cause)

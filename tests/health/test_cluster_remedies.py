@@ -257,3 +257,32 @@ async def test_a_new_node_may_not_be_told_the_indexes(site):
     await new.run("ACL SETUSER default -@search -replconf", f"CLUSTER MEET {node.host} 6379")
     await lists(node, "index_definitions_refused", "+@search")
     await new.run("ACL SETUSER default +@search +replconf")
+
+
+@ends_healthy
+async def test_a_node_meets_itself_and_then_a_copy_of_its_folder(site):
+    [node] = await site.start_cluster(0)
+    await node.run(f"CLUSTER MEET {node.host} 6379")
+    await stays_healthy(site, 2)
+    copy = site.add(**NODE)
+    shutil.copy(node.folder / "nodes.conf", copy.folder)
+    await copy.boot()
+    await node.run(f"CLUSTER MEET {copy.host} 6379")
+    await lists(node, "cluster_meet_failed", "a copy", "an empty folder", "repeat CLUSTER MEET")
+    copy.kill()
+    (copy.folder / "nodes.conf").unlink()
+    await copy.boot()
+    await node.run(f"CLUSTER MEET {copy.host} 6379")
+
+
+@ends_healthy
+async def test_all_nodes_restart_at_other_addresses(site):
+    moved = []
+    for old in await site.start_cluster(0, 0):
+        await old.stop()
+        moved.append(site.add(**NODE))
+        shutil.copy(old.folder / "nodes.conf", moved[-1].folder)
+    for node in moved:
+        await node.boot()
+    await lists(moved[0], "cluster_link_failing", "at another address", "CLUSTER MEET")
+    await moved[0].run(f"CLUSTER MEET {moved[1].host} 6379")

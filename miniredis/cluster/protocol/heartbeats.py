@@ -150,6 +150,8 @@ class Heartbeats(Sender):
         header = message.header
         kind = message.kind
         if kind != PingKind.PONG:
+            if header.node_id == view.myself.id:
+                self.membership.own_ping_ms = self.world.now_ms()
             is_met = kind == PingKind.MEET and header.node_id != view.myself.id
             wants_ip = (is_met or not view.myself.ip) and not self.world.settings.ip
             if wants_ip and link.local_ip and view.myself.ip != link.local_ip:

@@ -39,6 +39,7 @@ MIN_HANDSHAKE_MS = 1000
 CLOCK_SLACK_MS = 500
 #: A report that a node was forgotten may seem this much newer than it is: it has whole seconds, and is on its way.
 REPORT_SLACK_MS = 2000
+OWN_ID = "That node has the ID of this one, so one was started from a copy of the other's folder"
 
 
 class Membership:
@@ -49,6 +50,8 @@ class Membership:
         self.meets_all_until_ms = 0
         #: The nodes that were met while they were on our blacklist, with the time at which that entry would have ended.
         self._rejoined: dict[bytes, int] = {}
+        #: When a ping with our own ID last arrived; -1: never.
+        self.own_ping_ms = -1
         self.on_failed_handshake: Callable[[ClusterNode], None] = lambda node: None
 
     # -- meeting
@@ -91,7 +94,11 @@ class Membership:
         view = self.view
         if node.is_in_handshake:
             if header.node_id == view.myself.id:
-                # Scripts send CLUSTER MEET for each address of a list, also for the node's own.
+                # Scripts send CLUSTER MEET for each address of a list, also for the node's own.  Then we have got the
+                # ping that is answered here.
+                if self.own_ping_ms < node.created_ms or header.bus_port != view.myself.bus_port:
+                    node.link_failure = OWN_ID
+                    self.on_failed_handshake(node)
                 view.remove(node)
                 return False
             if sender is not None:
