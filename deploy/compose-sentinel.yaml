@@ -10,6 +10,23 @@ x-server: &server
   networks:
     - redis
 
+x-replica: &replica
+  <<: *server
+  # The sentinels write a new role into this file. With --replicaof, a restart would undo a promotion.
+  entrypoint:
+    - sh
+    - -ec
+    - |
+      if [ ! -e /data/redis.conf ]; then
+        cat > /data/redis.conf <<END
+      dir /data
+      protected-mode no
+      replicaof primary 6379
+      END
+      fi
+      exec miniredis-server /data/redis.conf
+  command: []
+
 x-sentinel: &sentinel
   <<: *server
   depends_on:
@@ -48,14 +65,12 @@ services:
       - primary:/data
 
   replica-1:
-    <<: *server
-    command: ["--dir", "/data", "--protected-mode", "no", "--replicaof", "primary", "6379"]
+    <<: *replica
     volumes:
       - replica-1:/data
 
   replica-2:
-    <<: *server
-    command: ["--dir", "/data", "--protected-mode", "no", "--replicaof", "primary", "6379"]
+    <<: *replica
     volumes:
       - replica-2:/data
 

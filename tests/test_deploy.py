@@ -259,10 +259,9 @@ def test_compose_files_have_six_cluster_nodes_and_three_sentinels() -> None:
     watched = yaml.safe_load((DEPLOY / "compose-sentinel.yaml").read_text())["services"]
     sentinels = [service for name, service in watched.items() if name.startswith("sentinel")]
     assert len(sentinels) == 3
-    lines = sentinels[0]["entrypoint"][2].split("<<END\n")[1].split("END\n")[0]
-    config = Config(sentinel=True)
-    for line in lines.splitlines():
-        assert config.find(line.split()[0]), line
+    for service, config in ((sentinels[0], Config(sentinel=True)), (watched["replica-1"], Config())):
+        for line in service["entrypoint"][2].split("<<END\n")[1].split("END\n")[0].splitlines():
+            assert config.find(line.split()[0]), line
 
 
 # -- workflows

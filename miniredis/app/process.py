@@ -82,15 +82,12 @@ class ServerProcess(OrderedService):
         self._folder_lock: int | None = None
         self._choose_port()
         self.log = ServerLog(self.config, open_log_file(start.log_path), self._role)
-        claim = FileClaim(start.config_file)
-        if claim.is_shared:
-            drop_foreign_identity(self.config, start.config_file)
+        self._claim = claim = FileClaim(start.config_file)
         try:
             self.server = MiniRedisService(self.config, reactor)
             # All threads of this process are the server's.
             self.server.persistence.persistence.snapshots.writers.has_other_threads = lambda: False
         except ConfigError as problem:
-            claim.release()
             fatal(self.config.located(problem))
         self.server.claims.append(claim)
         super().__init__(self.server.engine)
@@ -110,8 +107,7 @@ class ServerProcess(OrderedService):
             self.engine.process.rewrite_config = self._config_file.rewrite
             self.engine.process.store_users = self._config_file.store_users
             self._config_file.drop_retired_passwords()
-        if start.config_file or self.config.text("aclfile"):  # a mere command line may be temporary on purpose
-            self.server.checklist.configuration = ConfigurationHealth(self.engine, self._config_file)
+        self.server.checklist.configuration = ConfigurationHealth(self.engine, self._config_file)
         self._folder_check_ms = 0
         self.server.upkeep.rounds += [self._check_log, self._check_folder_again]
 
@@ -260,6 +256,15 @@ class ServerProcess(OrderedService):
         except ListenFailed as problem:
             # The reasons are in the log.
             raise SystemExit(1) from problem
+        self.claim_files()
+
+    def claim_files(self) -> None:
+        """Call it once the ports are ours, so that a start which fails does not count as another user of the files."""
+        for claim in self.server.claims:
+            claim.hold()
+        if self._claim.is_shared and self.server.sentinel is not None:
+            drop_foreign_identity(self.config, self.start.config_file)
+            self.server.sentinel.load_state()
 
     def _keeps_data(self) -> bool:
         return not self.config.sentinel and bool(self.config.save_points() or self.config.flag("appendonly"))

@@ -159,7 +159,7 @@ class MiniRedisService(OrderedService):
         if now_ms >= self._next_claim_check_ms:
             self._next_claim_check_ms = now_ms + CLAIM_CHECK_MS
             for claim in self.claims:
-                claim.check()
+                claim.hold()
 
     def _new_replication(self) -> ReplicationService:
         writers, when_loaded = self.persistence.persistence.snapshots.writers, self.persistence.when_loaded

@@ -51,6 +51,7 @@ class NodesFile:
         if operating_system.is_at(self._lock, self.path):
             return True
         self._claim = FileClaim(self.path)
+        self._claim.hold()
         return not self._claim.is_shared
 
     def unlock(self) -> None:

@@ -38,21 +38,39 @@ class FileClaim:
         self.is_shared = False
         #: Whether the last check met another server.
         self.is_shared_now = False
+        self._is_held = False
+
+    def hold(self) -> None:
+        """Look for other servers, and show them that this one uses the file; call it now and then."""
+        self._is_held = True
         self.check()
 
     def check(self) -> None:
-        """Look for other servers; call it now and then."""
+        """Look for other servers.  Before the first `hold` they do not notice this one, whose start may still fail."""
         if not os.path.isfile(self._path) or not operating_system.REPLACES_OPEN_FILES:
             return
         self.release_if_replaced()
         try:
             if self._descriptor < 0:
-                self._descriptor = operating_system.open_file(self._path, os.O_RDONLY)
-            self.is_shared_now = not operating_system.try_lock(self._descriptor, LockMode.EXCLUSIVE)
+                self._descriptor = self._open()
+            try:
+                self.is_shared_now = not operating_system.try_lock(self._descriptor, LockMode.EXCLUSIVE)
+            except OSError as refusal:
+                if refusal.errno != errno.EBADF:  # on NFS, a server that cannot write the file can only show itself
+                    raise
             self.is_shared = self.is_shared or self.is_shared_now
             operating_system.try_lock(self._descriptor, LockMode.SHARED)
         except OSError:  # the file is missing, or its file system has no locks: nothing shows another server
             self.release()
+        if not self._is_held:
+            self.release()
+
+    def _open(self) -> int:
+        """NFS gives an exclusive lock only to a descriptor that may write."""
+        try:
+            return operating_system.open_file(self._path, os.O_RDWR)
+        except OSError:
+            return operating_system.open_file(self._path, os.O_RDONLY)
 
     def demand_alone(self) -> None:
         """Raises `FileShared`."""

@@ -33,6 +33,7 @@ class Installation:
         start = start_or_exit(["main", *words], "miniredis-server")
         start.log_path = os.devnull
         self.started.append(ServerProcess(start, MemoryReactorClock()))
+        self.started[-1].claim_files()
         return self.started[-1]
 
     def stop_all(self) -> None:

@@ -94,6 +94,21 @@ def test_a_command_line_may_be_temporary(site: Installation, monkeypatch: pytest
     assert after(process, 21) == ({"users": "Run ACL SAVE."} if words else {})
 
 
+@pytest.mark.parametrize(
+    ("change", "subject", "remedy"),
+    [("REPLICAOF NO ONE", "replicaof", "Take --replicaof out"), ("CONFIG SET appendonly yes", "appendonly", "Add --")],
+)
+def test_a_restart_that_would_lose_writes_is_listed_without_a_file(
+    site: Installation, monkeypatch: pytest.MonkeyPatch, change: str, subject: str, remedy: str
+) -> None:
+    monkeypatch.setattr("app.configured.start_or_exit", lambda given, name: start_or_exit(given[1:], name))
+    process = site.start("--replicaof", "127.0.0.1", "1")
+    process.server.replication.replication.follow("127.0.0.1", 2)
+    assert after(process, 21) == {}
+    site.run(change)
+    assert after(process, 21)[subject].startswith(remedy)
+
+
 def shared(process: ServerProcess) -> bool:
     process.server._next_claim_check_ms = 0
     return bool(after(process, 0, "config_file_shared"))
@@ -104,6 +119,9 @@ def test_a_shared_file_is_listed_until_each_server_has_its_own(site: Installatio
     first = site.start()
     assert not shared(first)
     second = site.start()
+    assert not shared(first) and not shared(second), "without sentinels nobody rewrites the file"
+    for process in (first, second):
+        process.engine.pubsub.channels[b"__sentinel__:hello"] = {}
     assert shared(first) and shared(second)
     site.run("REPLICAOF 127.0.0.1 2")
     assert after(second, 21)["replicaof"].startswith("Give each server")

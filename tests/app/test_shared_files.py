@@ -1,13 +1,15 @@
 """A file that several containers mount is written by none of their servers."""
 
 import errno
+import os
 
 import pytest
 
 from app.configured import site as site
+from miniredis import operating_system
 from miniredis.cluster.disk import NodesFile, NodesFileInUse
 from miniredis.data_folder.disk import Disk
-from miniredis.data_folder.file_claim import REMEDY
+from miniredis.data_folder.file_claim import REMEDY, FileClaim
 
 SENTINEL = "sentinel monitor shop 127.0.0.1 1 2\n"
 
@@ -52,6 +54,33 @@ def test_sentinels_with_one_file_keep_their_own_ids_and_may_vote(site):
     site.stop_all()
     alone = site.start("--sentinel").server.sentinel.sentinel
     assert alone.my_id == first.my_id and alone.save() and site.problems() == []
+
+
+def test_a_server_whose_start_has_not_succeeded_does_not_count_as_a_user_of_the_file(site, monkeypatch):
+    site.write(main="")
+    first = site.start()
+    monkeypatch.setattr(type(first), "claim_files", lambda self: None)  # as if its port were in use
+    site.start()
+    first.server._check_claims()
+    site.started.reverse()
+    assert not str(site.run("CONFIG REWRITE")).startswith("ERR")
+
+
+def test_a_shared_file_is_noticed_where_an_exclusive_lock_needs_the_right_to_write(tmp_path, monkeypatch):
+    def lock_as_nfs(descriptor, mode, try_lock=operating_system.try_lock):
+        if mode is operating_system.LockMode.EXCLUSIVE:
+            os.write(descriptor, b"")
+        return try_lock(descriptor, mode)
+
+    monkeypatch.setattr(operating_system, "try_lock", lock_as_nfs)
+    (path := tmp_path / "sentinel.conf").touch()
+    reader, writer = FileClaim(str(path)), FileClaim(str(path))
+    reader._open = lambda: os.open(path, os.O_RDONLY)
+    reader.hold()
+    writer.hold()
+    assert writer.is_shared
+    reader.release()
+    writer.release()
 
 
 def test_a_nodes_file_that_is_mounted_twice_serves_one_node(tmp_path):

@@ -10,6 +10,7 @@ from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, Line
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import Finding, ProblemKind
+from miniredis.replication.health import is_watched
 
 LOST: Final = ProblemKind(
     "lost_at_restart",
@@ -48,14 +49,16 @@ class ConfigurationHealth:
 
     def would_a_restart_keep_it(self) -> Iterator[Finding]:
         acl = self._engine.acl
-        has_file = bool(self._file.path) and not self._engine.config.sentinel  # a sentinel saves by itself
+        is_server = not self._engine.config.sentinel  # a sentinel saves by itself
+        has_file = bool(self._file.path) and is_server
         if has_file:
-            if self._file.may_harm_others():
+            # Servers can share a file until one rewrites it, which sentinels make them do.
+            if (self._file.rewrites or is_watched(self._engine)) and self._file.may_harm_others():
                 effect = "after CONFIG REWRITE or a failover, one would restart with the other's role, port and dir"
                 yield Finding(SHARED, "", f"Another running server uses {self._file.path} too: {effect}")
             self._read_if_due()
-            for name, cause in self._differences():
-                yield Finding(LOST, name, cause, self._remedy(name))
+        for name, cause in self._differences() if is_server else ():
+            yield Finding(LOST, name, cause, self._remedy(name))
         if (has_file or acl.write_file is not None) and acl.has_unstored_changes():
             remedy = "Run ACL SAVE." if acl.write_file is not None else self._remedy("user")
             yield Finding(LOST, "users", "Users have changed, and a restart would undo that", remedy)
@@ -63,13 +66,18 @@ class ConfigurationHealth:
     def _differences(self) -> Iterator[tuple[str, str]]:
         config = self._engine.config
         primary = self._values["replicaof"]
-        if config.render("replicaof") != primary and not config.flag("cluster-enabled"):
+        # Without a file, a server may follow another one for a while on purpose.  Only an undone promotion loses data.
+        matters = bool(self._file.path) or not self._engine.role.is_replica
+        if matters and config.render("replicaof") != primary and not config.flag("cluster-enabled"):
             role = f"a replica of {primary.decode(errors='replace')}" if primary else "a primary"
             yield "replicaof", f"The role has changed, but a restart would make this server {role} again"
         if config.flag("appendonly") and self._values["appendonly"] == b"no":
             yield "appendonly", "appendonly is on only by CONFIG SET, so a restart would not load the log"
 
     def _remedy(self, name: str) -> str:
+        if not self._file.path:
+            change = "Take --replicaof out of" if name == "replicaof" else f"Add --{name} yes to"
+            return f"{change} the command that starts this server. The problem ends with the restart."
         if self._file.may_harm_others():
             return "Give each server a configuration file of its own, put this change into this server's, and restart."
         if name in self._outer:
