@@ -256,12 +256,10 @@ class ServerProcess(OrderedService):
         except ListenFailed as problem:
             # The reasons are in the log.
             raise SystemExit(1) from problem
-        self.claim_files()
+        self.take_own_identity()
 
-    def claim_files(self) -> None:
-        """Call it once the ports are ours, so that a start which fails does not count as another user of the files."""
-        for claim in self.server.claims:
-            claim.hold()
+    def take_own_identity(self) -> None:
+        """A sentinel must not take the ID of another one that uses the same file."""
         if self._claim.is_shared and self.server.sentinel is not None:
             drop_foreign_identity(self.config, self.start.config_file)
             self.server.sentinel.load_state()

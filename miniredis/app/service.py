@@ -159,7 +159,7 @@ class MiniRedisService(OrderedService):
         if now_ms >= self._next_claim_check_ms:
             self._next_claim_check_ms = now_ms + CLAIM_CHECK_MS
             for claim in self.claims:
-                claim.hold()
+                claim.check()
 
     def _new_replication(self) -> ReplicationService:
         writers, when_loaded = self.persistence.persistence.snapshots.writers, self.persistence.when_loaded
@@ -224,6 +224,12 @@ class MiniRedisService(OrderedService):
             listening = [each for each in (self.ports, self.web, self.cluster, self.clients) if each is not None]
             run_stop_steps(self.engine, [(f"stopping {each.name}", each.stopService) for each in listening])
             raise
+        self.hold_claims()
+
+    def hold_claims(self) -> None:
+        """Not before the ports are ours: a second start that fails must not count as another user of the files."""
+        for claim in self.claims:
+            claim.hold()
 
     def startService(self) -> None:
         if not self.ports.is_open:

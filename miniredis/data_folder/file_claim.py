@@ -41,23 +41,19 @@ class FileClaim:
         self._is_held = False
 
     def hold(self) -> None:
-        """Look for other servers, and show them that this one uses the file; call it now and then."""
+        """Show other servers from now on that this one uses the file."""
         self._is_held = True
         self.check()
 
     def check(self) -> None:
-        """Look for other servers.  Before the first `hold` they do not notice this one, whose start may still fail."""
+        """Look for other servers; call it now and then.  Before `hold` they do not notice this one."""
         if not os.path.isfile(self._path) or not operating_system.REPLACES_OPEN_FILES:
             return
         self.release_if_replaced()
         try:
             if self._descriptor < 0:
-                self._descriptor = self._open()
-            try:
-                self.is_shared_now = not operating_system.try_lock(self._descriptor, LockMode.EXCLUSIVE)
-            except OSError as refusal:
-                if refusal.errno != errno.EBADF:  # on NFS, a server that cannot write the file can only show itself
-                    raise
+                self._descriptor = operating_system.open_file(self._path, os.O_RDONLY)
+            self.is_shared_now = self._meets_other_lock()
             self.is_shared = self.is_shared or self.is_shared_now
             operating_system.try_lock(self._descriptor, LockMode.SHARED)
         except OSError:  # the file is missing, or its file system has no locks: nothing shows another server
@@ -65,12 +61,20 @@ class FileClaim:
         if not self._is_held:
             self.release()
 
-    def _open(self) -> int:
-        """NFS gives an exclusive lock only to a descriptor that may write."""
+    def _meets_other_lock(self) -> bool:
         try:
-            return operating_system.open_file(self._path, os.O_RDWR)
-        except OSError:
-            return operating_system.open_file(self._path, os.O_RDONLY)
+            return not operating_system.try_lock(self._descriptor, LockMode.EXCLUSIVE)
+        except OSError as refusal:
+            if refusal.errno != errno.EBADF:
+                raise
+        # NFS gives an exclusive lock only to a descriptor that may write.
+        try:
+            writable = operating_system.open_file(self._path, os.O_RDWR)
+        except OSError:  # then this server cannot overwrite the file, and only shows itself to those that can
+            return False
+        self.release()
+        self._descriptor = writable
+        return not operating_system.try_lock(writable, LockMode.EXCLUSIVE)
 
     def demand_alone(self) -> None:
         """Raises `FileShared`."""

@@ -33,7 +33,8 @@ class Installation:
         start = start_or_exit(["main", *words], "miniredis-server")
         start.log_path = os.devnull
         self.started.append(ServerProcess(start, MemoryReactorClock()))
-        self.started[-1].claim_files()
+        self.started[-1].server.hold_claims()
+        self.started[-1].take_own_identity()
         return self.started[-1]
 
     def stop_all(self) -> None:

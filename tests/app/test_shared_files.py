@@ -59,7 +59,7 @@ def test_sentinels_with_one_file_keep_their_own_ids_and_may_vote(site):
 def test_a_server_whose_start_has_not_succeeded_does_not_count_as_a_user_of_the_file(site, monkeypatch):
     site.write(main="")
     first = site.start()
-    monkeypatch.setattr(type(first), "claim_files", lambda self: None)  # as if its port were in use
+    monkeypatch.setattr(type(first.server), "hold_claims", lambda self: None)  # as if its port were in use
     site.start()
     first.server._check_claims()
     site.started.reverse()
@@ -74,13 +74,13 @@ def test_a_shared_file_is_noticed_where_an_exclusive_lock_needs_the_right_to_wri
 
     monkeypatch.setattr(operating_system, "try_lock", lock_as_nfs)
     (path := tmp_path / "sentinel.conf").touch()
-    reader, writer = FileClaim(str(path)), FileClaim(str(path))
-    reader._open = lambda: os.open(path, os.O_RDONLY)
-    reader.hold()
-    writer.hold()
-    assert writer.is_shared
-    reader.release()
-    writer.release()
+    first, second = FileClaim(str(path)), FileClaim(str(path))
+    first.hold()
+    assert not first.is_shared
+    second.hold()
+    assert second.is_shared
+    first.release()
+    second.release()
 
 
 def test_a_nodes_file_that_is_mounted_twice_serves_one_node(tmp_path):
