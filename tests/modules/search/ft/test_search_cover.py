@@ -10,7 +10,7 @@ from twisted.internet.defer import Deferred
 
 from miniredis.cluster.queries.gathering import SHARD_MISSING
 from miniredis.cluster.queries.shared_links import CONNECTIONS_PER_NODE
-from miniredis.dispatch.gates import GATE_BUSY
+from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA
 from miniredis.keyspace.slots import key_slot
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands import shard_commands
@@ -198,6 +198,13 @@ def test_a_shard_that_runs_but_cannot_be_reached_is_an_error_and_a_problem():
     library.links.refusing.clear()
     library.check(0)
     assert library.source.engine.problems.listed() == []
+
+
+def test_a_change_that_meets_a_primary_just_replaced_says_that_it_is_incomplete():
+    library = Library()
+    library.target.engine.admission.gates |= GATE_REPLICA
+    reply = library.ask(b"FT.ALIASADD", b"other", b"i", node=0)
+    assert reply.startswith(b"-CLUSTERDOWN") and b"has reached only other nodes" in reply
 
 
 def test_a_shard_that_is_down_is_a_warning_and_a_problem():

@@ -65,9 +65,11 @@ def on_all_primaries(code: CommandCode) -> CommandCode:
             for (succeeded, result), node in zip(results, others, strict=True):
                 if not succeeded:
                     _demand_silence(result)
-                if isinstance(result, ReplyError) and node.slots:
+                # READONLY would tell the client that this node is a replica, and that nothing was changed.
+                was_replaced = isinstance(result, ReplyError) and result.code() == b"READONLY"
+                if isinstance(result, ReplyError) and node.slots and not was_replaced:
                     return result
-                if not succeeded and node.slots:
+                if (was_replaced or not succeeded) and node.slots:
                     return ReplyError(
                         b"CLUSTERDOWN %s:%d does not answer: the change has reached only other nodes so far"
                         % (node.ip, node.port)
