@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from miniredis.data_folder.folder import Directives, Folder
 from miniredis.data_folder.found_data import DataFiles
@@ -80,6 +80,8 @@ class Argument:
         if not os.path.isdir(self.path):
             return f"there is no folder {self.name}; write HOST:PORT for a server"
         with suppress(OSError):
+            if self.files().manifests(is_log_folder=True):
+                return f"{self.name} has only the log of a database; name the folder above it"
             for inner in sorted(os.listdir(self.path)):
                 if Folder(os.path.join(self.path, inner)).was_opened():
                     return f"there is no database in {self.name}, but there is one in {os.path.join(self.name, inner)}"
@@ -101,11 +103,8 @@ class Argument:
     def files(self, directives: Directives | None = None) -> DataFiles:
         return _data_files(self.path, directives or {})
 
-    def for_reading(self, directives: Directives, may_be_old: bool = False) -> dict[str, Any]:
-        """The directives with which a copy of the folder has all its present data.  Raises `ArgumentError`, `OSError`.
-
-        `may_be_old` accepts the last snapshot of a server that has later writes only in its memory.
-        """
+    def demand_current(self, directives: Directives, may_be_old: bool) -> None:
+        """Raises `ArgumentError` if the files that these directives name lack the folder's latest writes."""
         files = self.files(directives)
         if self.user and not may_be_old and not files.is_log_on():
             raise ArgumentError(
@@ -115,7 +114,6 @@ class Argument:
         if other := files.newer_names(chosen=directives):
             options = " ".join(f"--with {directive} {name}" for directive, name in other.items())
             raise ArgumentError(f"{self.name} has its newest data under other names. Give shell or backup {options}")
-        return {"appendonly": [["no"]], **directives} if files.is_log_outdated() else directives
 
     def manifest(self) -> str:
         """That of a data folder, or of the folder of a log; empty if there is none.  Raises `ArgumentError`."""
@@ -154,7 +152,7 @@ def argument_of(given: str, directives: Directives | None = None) -> Argument:
         return Argument(Kind.FOREIGN, given, path=path, user=user, address=server.address)
     if is_used:
         return Argument(Kind.FOREIGN, given, path=path, user="another server")
-    if folder.was_opened():
+    if folder.was_opened() and not files.has_rival_snapshot():  # else Redis has used it since
         return Argument(Kind.CLOSED, given, path=path)
     return Argument(Kind.FOREIGN if files.exist() else Kind.NOTHING, given, path=path)
 

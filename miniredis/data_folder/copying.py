@@ -116,20 +116,13 @@ def _take_files(disk: Disk, source: str, target: str, directives: Directives, ma
     manifest = _read(disk, manifest_path)
     listed = set(_SEGMENT.findall(manifest.decode("latin-1")))
     files = [name for name in _log_files(source, log) if listed.issuperset(_SEGMENT.findall(name))]
-    head = _read(disk, os.path.join(source, snapshot), AUX_BYTES)
-    wants_log = word_of(directives, "appendonly").lower() != "no"
-    # Of the files of Redis the copy gets only those that are loaded, or its server would warn of the others.
-    is_of_redis = bool(head) and b"log-state" not in head and RECORD_LINE not in manifest and not listed
-    if is_of_redis and not wants_log:
-        files = []
     single = [snapshot + suffix for suffix in names.INDEX_SUFFIXES] + [prefix, snapshot]
     held = set(filter(_SEGMENT.search, _log_files(target, log))).intersection(files)
     for name in {*_log_files(target, log), *single} - held:
         _remove(disk, os.path.join(target, name))
-    has_log = b"\nfile " in b"\n" + manifest and wants_log
+    has_log = b"\nfile " in b"\n" + manifest and word_of(directives, "appendonly").lower() != "no"
     is_enough = has_log and (RECORD_LINE in manifest or listed)  # an upgrade may need the snapshot
-    is_enough = is_enough or (has_log and is_of_redis and _is_older(source, snapshot, files))
-    if is_enough and not is_written_without_log(head):
+    if is_enough and not is_written_without_log(_read(disk, os.path.join(source, snapshot), AUX_BYTES)):
         single.remove(snapshot)
     if files:
         os.makedirs(os.path.join(target, log), 0o700, exist_ok=True)
@@ -149,13 +142,6 @@ def _take_files(disk: Disk, source: str, target: str, directives: Directives, ma
             for new, descriptor in opened.items():
                 _copy_open_file(disk, descriptor, new)
             return True
-    return False
-
-
-def _is_older(folder: str, name: str, others: list[str]) -> bool:
-    with suppress(FileNotFoundError):
-        time, *times = (os.path.getmtime(os.path.join(folder, each)) for each in (name, *others))
-        return time < max(times, default=0)
     return False
 
 

@@ -37,7 +37,7 @@ from miniredis.data_folder.format_record import (
 )
 from miniredis.data_folder.names import FILE_NAMES
 from miniredis.operating_system import LockMode, sharing
-from miniredis.operating_system.other_processes import listener_in
+from miniredis.operating_system.other_processes import Listener, listener_in
 
 PRIVATE_FOLDER: Final = ".miniredis"
 LOG_FILE: Final = "miniredis.log"
@@ -121,9 +121,13 @@ class Folder:
 
     def _refuse_running_redis(self) -> None:
         """It would replace our snapshot with its own, and we its.  A miniredis-server holds `lock_data` instead."""
-        if self._has_data() and (server := listener_in(self.path, re.compile("(redis|valkey)-server"))):
+        if self._has_data() and (server := self.running_redis()):
             advice = f"Stop it first, or connect to {server.address}"
             raise OSError(errno.EBUSY, f"It is in use by {server.program} (PID {server.pid}). {advice}")
+
+    def running_redis(self) -> Listener | None:
+        """A Redis or Valkey that has this folder as its `dir`.  Does not raise."""
+        return listener_in(self.path, re.compile("(redis|valkey)-server"))
 
     def _has_data(self) -> bool:
         return any(os.path.exists(os.path.join(self.path, name)) for name in FILE_NAMES.values())

@@ -40,7 +40,11 @@ class DataFiles:
         return [path for path in found if names.UNREAD not in os.path.basename(os.path.dirname(path))]
 
     def snapshots(self) -> list[str]:
-        return [path for path in self._find("*.rdb") if not os.path.basename(path).startswith("temp-")]
+        return [
+            path
+            for path in self._find("*.rdb")
+            if not os.path.basename(path).startswith("temp-") and not path.endswith(names.RDB_BASE)
+        ]
 
     def _find(self, *pattern: str) -> list[str]:
         return sorted(filter(os.path.isfile, glob(os.path.join(escape(self._folder), *pattern))))
@@ -55,7 +59,10 @@ class DataFiles:
         snapshots = []
         if "dbfilename" not in chosen and not Folder(self._folder).was_opened():
             snapshots = [path for path in self.snapshots() if _head(path) != _head(self.snapshot)]  # not its copies
-        # A server with a log writes a snapshot when it stops, so a snapshot counts only where no log is as new.
+        # A copy of the log has later file times too, but no later base.
+        own_base_s = _base_s(self.manifest)
+        logs = [path for path in logs if not 0 < _base_s(path) <= own_base_s or _is_written(path)]
+        # A server with a log writes a snapshot when it stops, so a snapshot counts only where there is no log.
         newest_log = max(logs, key=_log_time, default=self.manifest)
         own_log_time = max(_log_time(self.manifest), _changed(self.single_log))
         if _log_time(newest_log) > own_log_time:
@@ -66,14 +73,22 @@ class DataFiles:
             return {"dbfilename": os.path.basename(newest)}
         return {}
 
-    def is_log_outdated(self) -> bool:
-        """Whether Redis has begun its snapshot after the log's last write.  Our own snapshots say that themselves."""
-        if _aux(self.snapshot, b"log-state") or self.is_log_on():
-            return False
-        return 0 < max(_log_time(self.manifest), _changed(self.single_log)) < _saved_s(self.snapshot)
+    def has_rival_snapshot(self) -> bool:
+        """Whether Redis has saved a snapshot after the log's last write.  Ours say themselves how they relate to it."""
+        written = max(_log_time(self.manifest), _changed(self.single_log))
+        is_later = 0 < written < _changed(self.snapshot) and int(written) <= _saved_s(self.snapshot)
+        return is_later and not _aux(self.snapshot, b"log-state") and not self.is_log_on()
+
+    def is_snapshot_outdated(self) -> bool:
+        """Whether there is a snapshot of Redis, and a log that has all its data."""
+        is_of_redis = bool(_head(self.snapshot)) and not _aux(self.snapshot, b"log-state")
+        return is_of_redis and (_changed(self.snapshot) <= _log_time(self.manifest) or self.is_log_on())
+
+    def log(self) -> str:
+        return self.manifest if os.path.exists(self.manifest) else self.single_log
 
     def has_log(self) -> bool:
-        return os.path.exists(self.manifest) or os.path.exists(self.single_log)
+        return os.path.exists(self.log())
 
 
 def _parts(manifest: str) -> list[str]:
@@ -87,6 +102,10 @@ def _is_written(manifest: str) -> bool:
     has_lock = is_locked(manifest.removesuffix(names.MANIFEST) + names.LOCK)
     # A log that was just turned on has no base yet, and lacks the earlier writes.
     return len(increments) < len(_parts(manifest)) and (has_lock or any(map(has_writer, increments)))
+
+
+def _base_s(manifest: str) -> int:
+    return max((_saved_s(path) for path in _parts(manifest) if path.endswith(names.RDB_BASE)), default=0)
 
 
 def _log_time(manifest: str) -> float:

@@ -94,7 +94,8 @@ class Startup:
         engine.effects.clear()
         engine.storage.dirty_at_save = engine.effects.dirty
         for file in loading.files[:1]:
-            self.snapshots.note_known(file.path)
+            if file.is_log or not self._is_saved_by_redis(file.path):
+                self.snapshots.note_known(file.path)
         if loading.files and loading.files[0].is_log and not engine.config.flag("appendonly"):
             engine.storage.dirty_at_save -= max(loading.keys, 1)  # no RDB file contains these keys
         engine.role.loaded_has_data = loading.aux.get(HAS_DATA_FIELD, b"")
@@ -121,6 +122,14 @@ class Startup:
         if not self.checkpoints.is_passive:
             engine.config.follow(["aof-history-seconds", "appendonly"], self.history.warn_without_log)
             engine.config.follow(["hot-memory", "save"], self.snapshots.warn_if_not_kept)
+
+    def _is_saved_by_redis(self, snapshot: str) -> bool:
+        """Then the next snapshot keeps the file under another name, as it does with each later one of that server."""
+        if self.files.lock is None or (other := Folder(os.path.dirname(snapshot) or ".").running_redis()) is None:
+            return False
+        advice = "Give each server its own dir or dbfilename"
+        self.engine.log("warning", f"{other.program} (PID {other.pid}) may be saving to {snapshot} too. {advice}")
+        return True
 
     def _compare_with_stop(self, loaded: list[LoadedFile]) -> None:
         for entry, file in zip(self.files.manifest.increments[-1:], loaded[-1:], strict=False):

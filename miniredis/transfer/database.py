@@ -21,6 +21,7 @@ from redis.crc import key_slot
 
 from miniredis.data_folder.argument import Kind, argument_of
 from miniredis.embedded.database import open as open_database
+from miniredis.embedded.rival_snapshot import reading_keywords
 from miniredis.private_names import socket_of
 from miniredis.remote.blocking import BlockingClient, ServerClosed
 from miniredis.remote.redirections import Route, SlotMap, slot_map
@@ -221,7 +222,7 @@ def connect(database: str, only_reads: bool = False) -> Iterator[Database]:
         elif only_reads and argument.kind is not Kind.LIVE:
             # A new server would rewrite the folder's files, and end its history.
             argument.demand_folder("")
-            url = stack.enter_context(open_database(database, readonly=True, **argument.for_reading({}))).url
+            url = stack.enter_context(open_database(database, readonly=True, **reading_keywords(argument, {}))).url
         else:
             argument.demand_unused()
             url = stack.enter_context(open_database(database)).url

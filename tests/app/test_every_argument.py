@@ -2,6 +2,7 @@
 
 import io
 import os
+import shutil
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -212,16 +213,42 @@ def test_files_with_other_names(run, start, tmp_path, name, options, is_running)
     assert contents(folder) == before
 
 
-def test_a_log_that_redis_has_given_up_hides_no_newer_snapshot(run, start, tmp_path, caplog):
-    process, _, client = start("redis8", *LOG)
-    client.hset("shop:0", "name", 0)
+@pytest.mark.parametrize("was_adopted", [False, True])
+def test_no_program_chooses_between_a_log_and_a_newer_snapshot(run, start, tmp_path, caplog, was_adopted):
+    folder = tmp_path / "data"
+    if was_adopted:
+        run("shell", folder, "hset", "shop:0", "name", 0)
+    process, _, client = start("redis8", *LOG * (not was_adopted))
     client.config_set("appendonly", "no")
     fill(client)
     stop(process)
-    for path in (tmp_path / "data" / "appendonlydir").iterdir():
-        os.utime(path, (path.stat().st_mtime - 10,) * 2)
-    assert set(look(run, tmp_path / "data").values()) == {KEYS}
-    assert caplog.messages == []
+    before = contents(folder)
+    assert all_say(look(run, folder), "Move the one away")
+    assert run("shell", folder, "set", "a", 1)[0] == run("import", "../new.csv", folder)[0] - 1 == 1
+    assert (contents(folder), caplog.messages) == (before, [])
+    (folder / "appendonlydir").rename(tmp_path / "old")
+    assert set(look(run, folder).values()) == {KEYS}
+
+
+def test_a_regular_stop_and_copies_of_its_files_raise_no_doubt(run, start, tmp_path, caplog):
+    process, _, client = start("redis8", *LOG)
+    fill(client)
+    client.rpush("list", 2, 1)
+    stop(process)
+    folder = tmp_path / "data"
+    shutil.copytree(folder / "appendonlydir", folder / "appendonlydir.bak", copy_function=shutil.copy)
+    shutil.copy(folder / "dump.rdb", folder / "monday.rdb")
+    before = contents(folder)
+    assert run("shell", folder, given="sort list\ngetex missing\npublish a b\n") == (0, "1\n2\n\n0\n", "")
+    assert "name the folder above it" in run("backup", folder / "appendonlydir", "copy")[2]
+    assert (contents(folder), caplog.messages) == (before, [])
+
+
+def test_a_server_keeps_the_snapshot_of_a_running_redis(start, tmp_path):
+    fill(start("redis8")[2])
+    saved = (tmp_path / "data" / "dump.rdb").read_bytes()
+    start("miniredis")[2].save()
+    assert (tmp_path / "data" / "dump.rdb.unread-1").read_bytes() == saved
 
 
 @pytest.mark.parametrize("keywords", [{}, {"appendonly": False}], ids=str)

@@ -30,6 +30,7 @@ from miniredis.embedded.backup import new_backup
 from miniredis.embedded.control import ask_for_backup
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.keywords import directives_of
+from miniredis.embedded.rival_snapshot import reading_keywords
 from miniredis.formats.errors import FormatError
 from miniredis.persistence.checks.check_rdb import CHUNK, check_rdb
 from miniredis.remote.blocking import BlockingClient
@@ -118,7 +119,7 @@ def _back_up_folder(source: Argument, directives: Directives, readonly: bool, ta
     elif source.kind is Kind.FOREIGN and not files.has_log() and not os.path.isdir(folder.private) and not source.user:
         advice = "If its server is running, later writes are missing: name that server instead"
         print(f"{source.name} has only a snapshot. {advice}.", file=sys.stderr)
-    with miniredis.open(source.path, readonly=True, **source.for_reading(directives)) as database:
+    with miniredis.open(source.path, readonly=True, **reading_keywords(source, directives)) as database:
         database.backup(target)
 
 

@@ -24,6 +24,7 @@ from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.handles import Handle
 from miniredis.embedded.keywords import directives_of
 from miniredis.embedded.membership import OLDER_SERVER, Membership
+from miniredis.embedded.rival_snapshot import reading_keywords
 from miniredis.embedded.tcp_port import LOOPBACK, SECRET_BYTES
 
 DESCRIPTION: Final = """\
@@ -73,7 +74,7 @@ def _join(options: argparse.Namespace) -> Handle:
         argument.demand_folder(NO_FOLDER)
         name = argument.path
         if readonly or argument.kind is Kind.FOREIGN:
-            directives, readonly = argument.for_reading(directives, may_be_old=readonly), True
+            directives, readonly = reading_keywords(argument, directives, may_be_old=readonly), True
         if argument.kind is Kind.FOREIGN:
             print(f"{argument.name} is no database of miniredis.open, so this shows a read-only copy.", file=sys.stderr)
     places.join(handle := Handle(), name, directives, readonly)

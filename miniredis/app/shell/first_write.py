@@ -20,10 +20,21 @@ from miniredis.app.shell.places import FolderPlace
 from miniredis.data_folder import names
 from miniredis.data_folder.argument import Argument, ArgumentError, Kind, argument_of
 from miniredis.data_folder.folder import Directives, Folder
+from miniredis.embedded.rival_snapshot import reading_keywords
 from miniredis.resp.errors import ReplyError
 
 #: A read-only server accepts these, but on a copy they would have no effect.
-ACTING: Final = re.compile(rb"(bg)?save |bgrewriteaof |shutdown |s?publish |config (set|rewrite)\b", re.IGNORECASE)
+ACTING: Final = re.compile(rb"(bg)?save |bgrewriteaof |config (set|rewrite)\b", re.IGNORECASE)
+#: These would have an effect only on a server that runs in the folder.
+FOR_A_SERVER: Final = (b"shutdown", b"publish", b"spublish")
+#: These count as writes, but with some arguments they only read, as their twins do.
+READING_TWINS: Final = {
+    b"sort": b"SORT_RO",
+    b"georadius": b"GEORADIUS_RO",
+    b"georadiusbymember": b"GEORADIUSBYMEMBER_RO",
+    b"bitfield": b"BITFIELD_RO",
+    b"getex": b"GET",
+}
 
 
 class FirstWriteConnection(Connection):
@@ -49,7 +60,7 @@ class FirstWriteConnection(Connection):
         argument = self._argument
         if argument.kind is not Kind.NOTHING:
             try:
-                place = FolderPlace(argument.path, argument.for_reading(self._directives), readonly=True)
+                place = FolderPlace(argument.path, reading_keywords(argument, self._directives), readonly=True)
             except ArgumentError as problem:
                 self._problem = str(problem)
             else:
@@ -82,8 +93,10 @@ class FirstWriteConnection(Connection):
         if self.is_on_copy and not Folder(self._argument.path).is_served():
             if words[0].lower() in STREAMING:
                 raise ArgumentError(self._problem or f"no messages reach {self._argument.name} until it is opened")
+            if words[0].lower() in FOR_A_SERVER:
+                self._argument.demand_unused()
             if not ACTING.match(b" ".join([*words[:2], b""])):
-                replies = list(super().run(words))
+                replies = self._as_read(words) or list(super().run(words))
                 if not self._has_refused_write():
                     if self._problem and not isinstance(replies[-1], ReplyError):
                         raise ArgumentError(self._problem)
@@ -93,6 +106,14 @@ class FirstWriteConnection(Connection):
         if self.is_on_copy:
             self._go_to_folder()
         yield from super().run(words)
+
+    def _as_read(self, words: list[bytes]) -> list[object]:
+        """The reply of the command's twin; none if there is no twin, or it refuses these arguments."""
+        twin = READING_TWINS.get(words[0].lower())
+        if twin is None or self.is_in_transaction:
+            return []
+        reply = self.ask(twin, *words[1:])
+        return [] if isinstance(reply, ReplyError) and not reply.message.startswith(b"WRONGTYPE") else [reply]
 
     def _has_refused_write(self) -> bool:
         """The count also has errors that a script has caught."""
@@ -104,6 +125,8 @@ class FirstWriteConnection(Connection):
     def _go_to_folder(self) -> None:
         now = argument_of(self._argument.path, self._directives)
         replace(now, name=self._argument.name).demand_unused()
+        if self._problem and now.files(self._directives).has_rival_snapshot():  # a write would choose one of them
+            raise ArgumentError(self._problem)
         if self._argument.is_ambiguous and self._argument.name.count(".") > 1:  # unlike notes.local
             raise ArgumentError(self._argument.absence())
         news, earlier = now.news_of_write(self._directives), list(self._earlier)

@@ -18,6 +18,7 @@ from miniredis.data_folder.argument import ArgumentError, Kind, argument_of
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.keywords import directives_of
 from miniredis.embedded.places import MEMORY
+from miniredis.embedded.rival_snapshot import reading_keywords
 from miniredis.resp.errors import ProtocolError, ReplyError
 from miniredis.resp.quoting import split_arguments
 
@@ -117,7 +118,7 @@ def _connection(options: argparse.Namespace) -> Connection:
         return Connection(FolderPlace(MEMORY, directives, options.readonly), database, options.protocol)
     if options.readonly:
         argument.demand_folder("")
-        directives = argument.for_reading(directives, may_be_old=True)
+        directives = reading_keywords(argument, directives, may_be_old=True)
         if argument.user and not argument.files(directives).is_log_on():
             _complain(f"This is the last snapshot of {argument.user}. The server itself is {argument.address}")
     elif argument.kind in (Kind.FOREIGN, Kind.NOTHING):
