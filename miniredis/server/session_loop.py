@@ -74,9 +74,10 @@ class SessionConnection(TurnTaker):
 
     def release(self) -> None:
         self.flush()
-        # A postponed request may have been woken while the output was held.
-        has_requests = self.has_more or self.session.waiting is not None or not self.session.decoder.is_idle()
-        if has_requests or self.has_input_ended or not self._is_reading:
+        session = self.session
+        # A postponed request may have been woken, or have got a reply in pieces, while the output was held.
+        has_work = session.waiting is not None or session.drawn is not None or not session.decoder.is_idle()
+        if self.has_more or has_work or self.has_input_ended or not self._is_reading:
             self.has_more = True
             self.turns.put_off(self)
 

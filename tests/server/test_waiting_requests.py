@@ -6,9 +6,11 @@ import socket
 from contextlib import suppress
 
 import pytest
+from twisted.internet.defer import Deferred
 
 from miniredis.dispatch.clients.client_limits import ALL_READ_AHEAD_BYTES
 from miniredis.dispatch.clients.session import DRAWN_AHEAD_BYTES
+from miniredis.resp.drawn import PIECE_ITEMS, ListedReply
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryServer
 from server.hub_clients import Wire
@@ -116,6 +118,21 @@ def test_a_closed_connection_that_waits_for_the_log_reports_no_events(wire: Wire
         wire.turns()
     assert connection.is_lost
     assert wire.memory.connect().call(b"GET", b"n") == b"$1\r\n2\r\n"
+
+
+def test_a_late_reply_in_pieces_is_completed_although_the_client_waited_for_the_log(wire: Wire) -> None:
+    log, late = add_log(wire.memory), Deferred()
+    wire.engine.commands.by_name[b"TIME"].run = lambda ctx, argv: late
+    client, connection = wire.connect()
+    client.send(b"SET k v\r\nTIME\r\n")
+    wire.turns()
+    assert connection.is_held
+    count = 3 * PIECE_ITEMS
+    late.callback(ListedReply(b"*%d\r\n" % count, [1] * count, b"", 2))
+    wire.turns()
+    log.flush()
+    wire.turns()
+    assert wire.read(client) == b"+OK\r\n*%d\r\n" % count + b":1\r\n" * count
 
 
 def test_a_client_that_reads_a_long_reply_slowly_is_not_idle(wire, client, connection):
