@@ -65,7 +65,7 @@ def form(joined: MemoryCluster, access: Access | None = None) -> list[Any]:
     return outcome
 
 
-@pytest.mark.parametrize("count", [3, 6])
+@pytest.mark.parametrize("count", [1, 3, 6])
 def test_nodes_form_a_cluster(count: int) -> None:
     joined = MemoryCluster()
     for _ in range(count):
@@ -76,6 +76,14 @@ def test_nodes_form_a_cluster(count: int) -> None:
     assert sum(node.view.myself.is_replica for node in nodes) == count - count_primaries(count)
     # Forming a cluster that exists already changes nothing.
     assert form(joined) == [None]
+
+
+def test_more_nodes_than_the_cluster_has_are_refused() -> None:
+    joined = MemoryCluster()
+    joined.add()
+    assert form(joined) == [None]
+    joined.add()
+    assert "a cluster of 1 already" in form(joined)[0].getErrorMessage()
 
 
 def test_a_node_that_refuses_to_join_is_named() -> None:
@@ -137,8 +145,8 @@ class NotingReactor(Clock):
         self.stopped += 1
 
 
-def local(monkeypatch: pytest.MonkeyPatch, folder: Path) -> tuple[LocalCluster, NotingReactor]:
-    config = Config()
+def local(monkeypatch: pytest.MonkeyPatch, folder: Path, has_dir: bool = True) -> tuple[LocalCluster, NotingReactor]:
+    config = config_of(b"dir ./" * has_dir)
     config.assign("cluster-local", b"4")
     config.assign("port", b"8000")
     config.assign("dir", os.fsencode(folder))
@@ -164,9 +172,28 @@ def test_each_node_has_a_process_and_a_folder(monkeypatch: pytest.MonkeyPatch, t
     assert len(stopped) == 1
 
 
-def test_the_temporary_folder_is_deleted_with_the_cluster(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setenv("PWD", str(tmp_path))
-    parent, reactor = local(monkeypatch, tmp_path)
+def store_nodes(folder: Path, clusters: list[range]) -> None:
+    for ports in clusters:
+        for port in ports:
+            (folder / str(port)).mkdir()
+            lines = [f"id{each} :{each} {'myself,' * (each == port)}master\n" for each in ports]
+            (folder / str(port) / "nodes.conf").write_text("".join(lines))
+
+
+@pytest.mark.parametrize("has_dir", [True, False])
+def test_all_stored_nodes_of_the_cluster_are_started(monkeypatch, tmp_path, has_dir):
+    store_nodes(tmp_path, [range(8000, 8006), range(8006, 8009)])
+    monkeypatch.setenv("PWD", str(tmp_path if has_dir else tmp_path.parent))
+    parent, reactor = local(monkeypatch, tmp_path, has_dir)
+    parent.startService()
+    assert [Path(each.args[3]).parent for each in reactor.spawned] == [tmp_path / str(n) for n in range(8000, 8006)]
+    assert parent.ports()[-1] == 8005
+
+
+@pytest.mark.parametrize("shell_folder", [".", ".."])
+def test_the_temporary_folder_is_deleted_with_the_cluster(monkeypatch, tmp_path, shell_folder):
+    monkeypatch.setenv("PWD", str(tmp_path / shell_folder))
+    parent, reactor = local(monkeypatch, tmp_path, has_dir=False)
     parent.startService()
     folder = Path(reactor.spawned[0].args[3]).parent.parent
     assert folder != tmp_path

@@ -93,9 +93,12 @@ class Forming:
         """
         try:
             known = yield self.ask(0, b"CLUSTER", b"NODES")
-            if known.count(b"\n") == 1:
+            count = known.count(b"\n")
+            if count == 1 and known.endswith(b"connected\n"):  # no slots follow that word
                 yield self._meet()
                 yield self._follow()
+            elif count < len(self.ports):
+                raise FormingFailed(f"dir has a cluster of {count} already. Give that number, or an empty folder")
             for number in range(len(self.ports)):
                 yield self._until(number, b"INFO", b"cluster_state:ok", 1)
         finally:

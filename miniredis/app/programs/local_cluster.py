@@ -12,6 +12,8 @@ import sys
 import tempfile
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
+from itertools import count, takewhile
 from typing import Any, Final
 
 from twisted.application.service import Service
@@ -175,7 +177,7 @@ class LocalCluster(Service):
 
     def ports(self) -> list[int]:
         first = FIRST_PORT if self.config.is_default("port") else self.config.int("port")
-        return [first + number for number in range(self.config.int("cluster-local"))]
+        return [first + number for number in range(len(self.nodes) or self.config.int("cluster-local"))]
 
     def setServiceParent(self, parent: Any) -> None:
         self.log.serve(parent)
@@ -188,16 +190,39 @@ class LocalCluster(Service):
     def startService(self) -> None:
         self.running = 1
         self.reactor.callWhenRunning(self._install_signal_handlers)
-        folder = self.config.string("dir")
-        # Reading the options changed the current folder to `dir`; PWD still names the folder of a Unix shell.
-        if os.path.realpath(os.environ.get("PWD", self._began_in)) == os.path.realpath(folder):
+        folder, ports = self.config.string("dir"), self.ports()
+        if self._needs_temporary_folder():
             folder = self._temporary = tempfile.mkdtemp(prefix="miniredis-cluster-")
+        elif more := self._stored_partners(ports[-1]):
+            self.log_line(f"The cluster in {folder} has {len(more)} more nodes, which are started too", "warning")
+            ports += more
         text = node_config(self.config)
-        for port in self.ports():
+        for port in ports:
             self._start_node(port, os.path.join(folder, str(port)), text)
         self.log_line(f"Starting {len(self.nodes)} nodes in {folder}")
         self._poll_nodes()
         self._try_to_reach(START_TRIES)
+
+    def _needs_temporary_folder(self) -> bool:
+        if any(line.name == "dir" for line in self.config.loaded_lines):
+            return False
+        # A program that starts us in another folder than its own PWD may have a cluster there.
+        is_moved = os.path.realpath(os.environ.get("PWD", self._began_in)) != os.path.realpath(
+            self.config.string("dir")
+        )
+        return not (is_moved and self._stored_view(self.ports()[0]))
+
+    def _stored_view(self, port: int) -> bytes:
+        """The nodes that the node on this port knew when it last ran; empty if it never did."""
+        path = os.path.join(self.config.string("dir"), str(port), self.config.string("cluster-config-file"))
+        with suppress(OSError), open(path, "rb") as file:
+            return file.read()
+        return b""
+
+    def _stored_partners(self, port: int) -> list[int]:
+        """The next ports, as far as they have stored nodes of the same cluster.  Without those it would lack slots."""
+        own = next((line.split()[0] for line in self._stored_view(port).splitlines() if b"myself" in line), b"")
+        return list(takewhile(lambda other: own in self._stored_view(other), count(port + 1))) if own else []
 
     def _start_node(self, port: int, folder: str, text: bytes) -> None:
         os.makedirs(folder, exist_ok=True)
