@@ -84,15 +84,19 @@ def is_locked(path: str) -> bool:
         return False
 
 
-def foreign_written(prefix: str, single_file: str) -> str:
-    """The file of a log that another program is known to be writing; else empty.  `prefix` includes the folder."""
+def foreign_written(prefix: str, single_file: str, has_lock: bool = False) -> str:
+    """The file of a log that another program is known to be writing; else empty.
+
+    `prefix` includes the folder.  `has_lock` says that the caller holds the lock of this log.
+    """
     folder, start = os.path.split(prefix)
     paths = [single_file]
     with suppress(OSError):
         own = [name for name in os.listdir(folder or ".") if name.startswith(f"{start}.")]
         paths += [os.path.join(folder, name) for name in own if name.endswith(names.INCREMENT)]
+    written = next(filter(has_foreign_writer, paths), "")
     # Servers of earlier releases do not mark their descriptors, but hold the lock.
-    return next((path for path in paths if has_foreign_writer(path) and not is_locked(prefix + names.LOCK)), "")
+    return written if written and (has_lock or not is_locked(prefix + names.LOCK)) else ""
 
 
 def _open(path: str) -> int:

@@ -80,7 +80,9 @@ class AofFiles:
 
     def _refuse_foreign_writer(self) -> None:
         """Redis and Valkey take no lock."""
-        if self.lock is not None and (path := foreign_written(self.path(self.prefix()), self._single_file())):
+        if self.lock is None:
+            return
+        if path := foreign_written(self.path(self.prefix()), self._single_file(), self.lock.path == self.lock_path()):
             raise FilesInUse(f"Another program is writing {path}. Stop it first, or use another dir")
 
     def release(self) -> None:

@@ -314,6 +314,22 @@ def test_a_server_does_not_start_on_a_log_that_redis_writes(start, tmp_path, nam
     assert contents(tmp_path / "data") == before
 
 
+@pytest.mark.parametrize("early_writes", [0, 5])
+def test_a_close_leaves_the_log_of_a_redis_that_started_later(start, tmp_path, early_writes):
+    process, _, client = start("redis8", *LOG)
+    fill(client)
+    stop(process)
+    with miniredis.open(tmp_path / "data") as database:
+        database.client().set("ours", 1)
+        process, _, client = start("redis8", *LOG)
+        for _ in range(early_writes):
+            client.incr("theirs")
+    client.incr("theirs")
+    stop(process)
+    client = start("redis8", *LOG)[2]
+    assert (client.dbsize(), int(client.get("theirs"))) == (KEYS + 2, early_writes + 1)
+
+
 def test_a_descriptor_that_a_fork_has_kept_is_no_other_program(tmp_path):
     path = str(tmp_path / "appendonly.aof.1.incr.aof")
     written = lambda: aof_files.foreign_written(str(tmp_path / "appendonly.aof"), "")  # noqa: E731

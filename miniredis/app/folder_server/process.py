@@ -367,7 +367,8 @@ class EmbeddedProcess(ServerProcess):
             persistence.rewriter.finish_checkpoints()
         if persistence.rewriter.is_running():
             return False
-        if self._has_tried_shrinking or not self._is_log_oversized():
+        # A rewrite would delete the log of a Redis that was started here later.
+        if self._has_tried_shrinking or not self._is_log_oversized() or self._folder.running_redis():
             return True
         if persistence.has_child():
             return False
