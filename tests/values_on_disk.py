@@ -14,6 +14,8 @@ from miniredis.keyspace.segments.segment import SegmentFile
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.keyspace.view import KeyspaceView
 from miniredis.persistence.checkpoints.gate import DiskGate
+from miniredis.persistence.checkpoints.reserve import Reserve
+from miniredis.persistence.checkpoints.room import Room
 from miniredis.testing.memory import MemoryServer
 
 #: So small that most collections are stored as pages, and the others still as records.
@@ -45,10 +47,11 @@ class SegmentInMemory(SegmentFile):
 class Cooling(Rule):
     def __init__(self, engine):
         self.engine = engine
-        self.store = SegmentStore(engine.keyspace)
-        self.store.limit = self.store.unsaved_limit = 1 << 50
-        self.store.paged_bytes = PAGED_BYTES
-        self.gate = DiskGate(engine, self.store, bool, bool, bool)
+        self.store = SegmentStore(engine.keyspace, int, PAGED_BYTES)
+        room = Room(engine, self.store, Reserve(engine, None, None))
+        room.hot_memory = 1 << 50  # `set_limits` would also record the times of lookups
+        self.store.set_limits(room.hot_memory, 0)
+        self.gate = DiskGate(engine, self.store, room, bool, bool)
 
     def apply(self, session, command, argv):
         if self.engine.timer.may_sample:

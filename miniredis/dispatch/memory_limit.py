@@ -70,10 +70,18 @@ NO_CLAIM: Final = -1
 
 
 class RoomPolicy:
-    """Decides for a server whose values can be on disk; see persistence/checkpoints/room.py."""
+    """Measures a server whose values can be on disk; persistence/checkpoints/policy.py says what counts."""
 
-    def lasting_memory(self, counted: int, maxmemory: int) -> int:
-        """The part of the counted bytes for which keys are evicted."""
+    def excess(self) -> int:
+        """The bytes for which keys are evicted; at most 0 within maxmemory and maxdisk."""
+        raise NotImplementedError
+
+    def fit_values(self) -> int:
+        """Give the values in memory what the rest leaves of maxmemory, and return `excess`."""
+        raise NotImplementedError
+
+    def memory_excess(self) -> int:
+        """The bytes above maxmemory that cannot leave memory; at most 0 within it."""
         raise NotImplementedError
 
     def disk_excess(self) -> int:
@@ -151,7 +159,7 @@ class MemoryLimit(Rule):
         #: Evictions are delivered as this session's work, so that no client takes them for its own changes.
         self._session = session
         self.eviction = Eviction(keyspace)
-        self.room: RoomPolicy | None = None
+        self._room: RoomPolicy | None = None
         self.refusals: Refusals | None = None
         self.limit: int = 0
         self._disk_limit: int = 0
@@ -182,22 +190,24 @@ class MemoryLimit(Rule):
             self._disk_limit, self._ceiling = limit, ANY_BYTES
             self.set_limit(self.limit)
 
-    def _counted(self) -> int:
-        room = self.room
-        if room is None:
-            return self._usage.counted()
-        counted = room.lasting_memory(self._usage.counted(), self.limit) if self.limit else 0
-        return max(counted, self._bound + room.disk_excess()) if self._disk_limit else counted
+    def use_segments(self, room: RoomPolicy, refusals: Refusals) -> None:
+        self._room, self.refusals = room, refusals
+
+    def _fit_values(self) -> int:
+        """Let values make way first.  Returns the count that eviction must bring down to `_bound`."""
+        room = self._room
+        return self._usage.counted() if room is None else self._bound + room.fit_values()
 
     def is_exceeded(self) -> bool:
-        return 0 < self._bound < self._counted()
+        room = self._room
+        return self._bound > 0 and (self._usage.counted() > self._bound if room is None else room.excess() > 0)
 
     def far_exceeded(self, part: int) -> str:
         """The name of a limit that the data passes by more than this part of it; empty if there is none."""
-        room, counted = self.room, self._usage.counted()
+        room = self._room
         if self.limit > 0:
-            lasting = counted if room is None else room.lasting_memory(counted, self.limit)
-            if lasting - self.limit > self.limit // part:
+            excess = self._usage.counted() - self.limit if room is None else room.memory_excess()
+            if excess > self.limit // part:
                 return "maxmemory"
         if self._disk_limit > 0 and room is not None and room.disk_excess() > self._disk_limit // part:
             return "maxdisk"
@@ -250,7 +260,7 @@ class MemoryLimit(Rule):
     def make_room(self) -> bool:
         """Evict keys as the policy allows; return whether commands that need memory may run."""
         counters = self._stats.counters
-        if self.is_exceeded():
+        if 0 < self._bound < self._fit_values():
             if self._admission.gates & GATE_BUSY:
                 return True  # a script is running, and its keys must not vanish
             ceiling, self._ceiling = self._ceiling, ANY_BYTES
@@ -278,7 +288,7 @@ class MemoryLimit(Rule):
         left = EVICTIONS_AT_ONCE if ceiling == 0 else EVICTIONS_OF_EXCESS
         while True:
             unfreed = DISCARDED.pending
-            unfit = None if self.room is None else self.room.unfit_key()
+            unfit = None if self._room is None else self._room.unfit_key()
             has_evicted = self.eviction.evict_one() if unfit is None else self.eviction.evict_if_covered(unfit)
             # Indexes shrink only when they hear of it, and caching clients must hear of it before their next reply.
             self._delivery.deliver_background(self._session)
@@ -287,7 +297,7 @@ class MemoryLimit(Rule):
             self.has_evicted_as_replica = self._role.is_replica
             if unfreed > 0 and ceiling == 0:  # writes could discard large values faster than the background frees them
                 DISCARDED.free((DISCARDED.pending - unfreed) // ENTRIES_A_STEP)
-            counted = self._counted()
+            counted = self._fit_values()
             if ceiling == 0 or counted <= ceiling:
                 left -= 1
             if counted <= self._bound or left == 0:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.dispatch.gates import GATE_LOADING
+from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.child import Child
 from miniredis.persistence.forkless_writer import ForklessWriter
 from miniredis.persistence.persistence import Persistence
@@ -115,26 +116,26 @@ def persistence_fields(persistence: Persistence) -> Fields:
 def checkpoint_fields(persistence: Persistence) -> Fields:
     checkpoints = persistence.checkpoints
     store, files = checkpoints.store, checkpoints.segments
-    store.measure()
+    now = checkpoints.room.measure()
     return [
         ("aof_checkpoints", checkpoints.checkpoints),
         ("aof_checkpoint_in_progress", int(persistence.rewriter.is_running())),
         ("aof_merges", checkpoints.merges),
         ("aof_segments", len(store.segments)),
-        ("hot_memory", store.limit),
+        ("hot_memory", now.hot_memory),
         ("hot_bytes", store.account.in_memory()),
-        ("hot_changed_bytes", store.account.dirty),
-        ("hot_excess_bytes", checkpoints.room.excess_of_pinned()),
+        ("hot_changed_bytes", now.dirty),
+        ("hot_excess_bytes", store.excess_of_pinned()),
         ("hot_hits", max(store.lookups - store.misses, 0)),
-        ("cold_bytes", sum(backing.cold_weight + backing.paged.paged_bytes for _, backing in store.current())),
+        ("cold_bytes", store.account.cold()),
         ("cold_hits", store.misses + store.cache.misses),
         ("cold_errors", store.failures.count),
         ("maxdisk", persistence.engine.config.int("maxdisk")),
-        ("disk_data_bytes", checkpoints.room.disk_bytes()),
+        ("disk_data_bytes", policy.shown_data_bytes(now, store.account.removed())),
         ("disk_read_bytes", files.time.bytes),
         ("disk_read_usec", files.time.nanoseconds // 1000),
         ("disk_written_bytes", files.written_bytes),
-        ("disk_delayed_reads", checkpoints.room.gate.fetches),
-        ("disk_delayed_writes", checkpoints.room.gate.delayed_writes),
+        ("disk_delayed_reads", checkpoints.gate.fetches),
+        ("disk_delayed_writes", checkpoints.gate.delayed_writes),
         ("disk_full", int(checkpoints.room.reserve.is_spent)),
     ]

@@ -58,7 +58,7 @@ class Startup:
             elif self.checkpoints.room.has_limits():
                 raise LoadError(NEEDS_LOG)
             files = self.start_files.choose()
-            if self.checkpoints.store.limit:  # the load will write segments into the log's directory
+            if self.checkpoints.room.hot_memory:  # the load will write segments into the log's directory
                 self._set_aside_unread()
             loading = Loading(self.engine, self.disk, files)
         except OSError as problem:
@@ -72,7 +72,7 @@ class Startup:
             and not self.start_files.is_preloaded
             and any(each.is_segment() for each in files)
         ):
-            self.checkpoints.room.begin()
+            self.checkpoints.turn_on()
             loading.load_segment = self.checkpoints.segments.load
             loading.end_segments = self.checkpoints.segments.end_load
         for name in self.snapshots.delete_strays():

@@ -15,6 +15,7 @@ from miniredis.cluster.protocol.view import ClusterView
 from miniredis.keyspace.segments import merging
 from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
+from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.checkpoints.checkpoints import Checkpoints
 from miniredis.persistence.checkpoints.segment_files import SegmentFiles
 from miniredis.replication.synchronous import terms
@@ -63,6 +64,7 @@ SUBJECTS = {
             *(TableBacking.cool, TableBacking.note_change, TableBacking.take_changed, CheckpointForm.write_missing),
             *(merging.may_merge, merging.choose, merging._copy_block),
             *(SegmentFiles.after_commit, SegmentFiles.take_unused, Checkpoints._delete_unused),
+            *(SegmentStore.release_unused, SegmentStore.note_manifest),
         ],
     ),
     "sentinels": (

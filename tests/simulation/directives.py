@@ -115,9 +115,9 @@ keyspace.segments.output.MIN_SEGMENT_BYTES=2048; keyspace.segments.merging.MIN_W
 keyspace.segments.text.BLOCK_RECORDS=4; keyspace.segments.backing.STEP_ENTRIES=4
 keyspace.segments.reading.RUN_BYTES=999
 keyspace.segments.checkpoint_form.MAX_WAITING_BYTES=4096; keyspace.view.MIN_STEP_KEYS=2; keyspace.view.MAX_STEP_KEYS=4
-keyspace.segments.store.MIN_UNSAVED_BYTES=4096; keyspace.segments.pinned.LARGE_BYTES=8192
+persistence.checkpoints.policy.MIN_UNSAVED_BYTES=4096; keyspace.segments.pinned.LARGE_BYTES=8192
 persistence.checkpoints.checkpoints.PAGED_BYTES=100|400|2000; keyspace.segments.pages.paged_keys.READ_BYTES=0
-persistence.checkpoints.checkpoints.MIN_DATA_BYTES=2000; persistence.checkpoints.small_keys.MANY_KEYS=20
+persistence.checkpoints.policy.MIN_DATA_BYTES=2000; persistence.checkpoints.small_keys.MANY_KEYS=20
 formats.deflated.PLAIN_BYTES=0; keyspace.segments.pages.heads.LONG_BYTES=0
 keyspace.segments.pages.page_cache.PIECE_BYTES=50; datatypes.streams.pending_pages.PAGE_ROWS=2|4|8
 keyspace.snapshot.STEP_KEYS=3; formats.large_values.STEP_ELEMENTS=4; formats.large_values.MAX_COPIED_BYTES=200

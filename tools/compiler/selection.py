@@ -21,7 +21,8 @@ COMPILED = """
     engine_commands.info engine_commands.info_lines engine_commands.key_sizes engine_commands.memory_report
     server.*_loop server.addresses server.output_queue server.tls_socket
     persistence.aof_log persistence.checkpoints.gate persistence.checkpoints.room persistence.checkpoints.segment_files
-    persistence.checkpoints.patches persistence.checkpoints.refusals
+    persistence.checkpoints.patches persistence.checkpoints.refusals persistence.checkpoints.figures
+    persistence.checkpoints.policy
     replication.backlog replication.replica replication.stream cluster.migration.slot_stream
     modules.by_release modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
@@ -62,7 +63,8 @@ INTERPRETED = """
 #: All functions of these modules are hot: the profile lacks the replica, cluster, restart, slow reader or plain text
 #: that they need.
 ALL_HOT = """
-    dispatch.calls dispatch.guess.* persistence.checkpoints.refusals
+    dispatch.calls dispatch.guess.* persistence.checkpoints.refusals persistence.checkpoints.figures
+    persistence.checkpoints.policy
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
     dispatch.postponing.* modules.search.index.scope modules.search.index.waiting_vectors replication.* server.*
     keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate persistence.checkpoints.room

@@ -81,7 +81,7 @@ def _without_engine(key: bytes, value: object, commands: list[list[bytes]]) -> o
 class Backings(KeyStorage):
     """The state that the backings of one server share; store.py adds the limit of memory."""
 
-    def __init__(self, keyspace: Keyspace) -> None:
+    def __init__(self, keyspace: Keyspace, monotonic_ns: Callable[[], int]) -> None:
         self.keyspace = keyspace
         self.backings: list[TableBacking] = []
         #: All segments whose files are in use, by slot.
@@ -98,20 +98,36 @@ class Backings(KeyStorage):
         self.has_lent = False
         #: Whether the running command may give a value another encoding.  That does not count as a change, but a record
         #: must store the new encoding.
-        self.may_convert = False
+        self._may_convert = False
         self._dirty_at_loan: int = 0
         self.lookups: int = 0
         self.misses: int = 0
         self.failures = ReadFailures()
         self.cache = PageCache(self.segments, keyspace.limits, self.failures)
+        #: Whether used_memory includes the cache.
+        self.reports_pages = False
         self.run_patch: RunPatch = _without_engine
         #: The clock for `statistics.disk_ns`.
-        self.monotonic_ns: Callable[[], int] = int
+        self.monotonic_ns: Callable[[], int] = monotonic_ns
 
     def key_changed(self, db_index: int, key: bytes) -> None:
         backing = self.keyspace.databases[db_index].table.backing
         if backing is not None:
             backing.note_change(key)
+
+    def current_backings(self) -> list[TableBacking]:
+        """The backings of the server's databases, without those of a keyspace that is being loaded or was flushed."""
+        found = [database.table.backing for database in self.keyspace.databases] if self.backings else []
+        return [each for each in found if isinstance(each, TableBacking)]
+
+    def reported_page_bytes(self) -> int:
+        """The part of used_memory for pages that can leave memory."""
+        return self.cache.cached_bytes + self.cache.unwritten_bytes if self.reports_pages else 0
+
+    def begin_command(self, may_write: bool) -> None:
+        if self.has_lent:
+            self.settle(is_between_commands=True)
+        self._may_convert = may_write
 
     def begin_loans(self) -> None:
         self.has_lent = True
@@ -122,7 +138,7 @@ class Backings(KeyStorage):
         if self.has_lent:
             effects = self.keyspace.effects
             has_changes = effects.may_lack_keys and self._dirty_at_loan != effects.dirty
-            if self.may_convert and not has_changes:
+            if self._may_convert and not has_changes:
                 for index in range(self.keyspace.statistics.used_databases):
                     table = self.keyspace.databases[index].table
                     if isinstance(table.backing, TableBacking):

@@ -46,12 +46,14 @@ FUTILE_PROBES: Final = 16
 class CheckpointForm(Form):
     """Writes records to `output` and not to the view's sinks.  Each key has one record, so the order is free."""
 
-    def __init__(self, store: SegmentStore, keyspace: Keyspace, output: Output, compress: bool) -> None:
+    def __init__(
+        self, store: SegmentStore, keyspace: Keyspace, output: Output, compress: bool, is_for_valkey: bool = False
+    ) -> None:
         super().__init__(keyspace, compress)
         self.store = store
         self.output = output
         #: Whether hashes whose fields expire get the format of Valkey.
-        self.is_for_valkey = False
+        self.is_for_valkey = is_for_valkey
         self._sink = RdbSink(compress, Incompressible())
         self._kinds: dict[bytes, Kind] = {}
         self._failed_probes: int = 0

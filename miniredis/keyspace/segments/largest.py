@@ -6,6 +6,7 @@ Of a list or a stream, only the part outside its pages counts.  A value that was
 from __future__ import annotations
 
 from miniredis.keyspace.database import Database
+from miniredis.keyspace.eviction import Candidate
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.key_list import weight_at
@@ -40,6 +41,10 @@ class LargestValue:
                 if database.table.backing is self._backing and database.table.contains(self.key):
                     return database
         return None
+
+    def candidate(self) -> Candidate | None:
+        database = self.database()
+        return None if database is None else Candidate(0, database.index, self.key)
 
     def weight(self, even_if_cold: bool) -> int:
         """The memory of the largest value, as of the last `Table.contents_memory`."""

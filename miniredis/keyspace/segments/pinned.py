@@ -47,9 +47,9 @@ class PinnedValues:
     def __init__(self) -> None:
         self.pins: list[Pin] = []
         #: The most bytes that returning values may pin, which follows from maxmemory; 0 for no bound.
-        self.max_bytes: int = 0
+        self._max_bytes: int = 0
         #: The key of the last returning value that could not be pinned.  It stays here until the log names it.
-        self.refused: list[bytes] = []
+        self._refused: list[bytes] = []
         #: (database of the backing, key) -> when the value was loaded, or last used before it was unpinned.
         self._seen: dict[tuple[int, bytes], int] = {}
 
@@ -67,7 +67,18 @@ class PinnedValues:
 
     def clean_weight(self) -> int:
         """The weight of the pinned values that are unchanged."""
-        return sum([pin.weight for pin in self.pins if pin.backing.warm.contains(pin.key)])
+        total = 0
+        for pin in self.pins:
+            total += pin.weight if pin.backing.warm.contains(pin.key) else 0
+        return total
+
+    def limit_new_pins(self, max_bytes: int) -> None:
+        self._max_bytes = max_bytes
+
+    def take_crowded(self, hot_memory: int) -> int:
+        """The number of large values in use that do not fit hot-memory, with one that could not be pinned."""
+        refused, self._refused = self._refused, []
+        return len({*refused, *[pin.key for pin in self.pins if 0 < hot_memory < self.weight()]})
 
     def note(self, backing: TableBacking, key: bytes, weight: int, is_load: bool, limit: int, now_ms: int) -> None:
         """Pin a value if it qualifies.  Called after a value that can change in place was loaded or saved."""
@@ -82,11 +93,11 @@ class PinnedValues:
         brief_weight = self.weight() - sum([each.weight for each in lasting])
         if away_ms < MAX_IDLE_MS:
             total = self.weight() - brief_weight + weight
-            if (len(self.pins) < MIN_PINNED or total <= 2 * limit) and not 0 < self.max_bytes < total:
+            if (len(self.pins) < MIN_PINNED or total <= 2 * limit) and not 0 < self._max_bytes < total:
                 idle_ms = min(max(IDLE_FACTOR * away_ms, MIN_IDLE_MS), MAX_IDLE_MS)
                 self.pins.append(Pin(backing, key, weight, now_ms, idle_ms))
                 return
-            self.refused = [key] if limit > 0 else []
+            self._refused = [key] if limit > 0 else []
         if weight > max(limit // 4, brief_weight):
             self.pins = [*lasting, Pin(backing, key, weight, now_ms, BRIEF_MS)]
 

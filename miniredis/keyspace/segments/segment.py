@@ -83,6 +83,10 @@ class ReadFailures:
         reason = (problem.strerror if isinstance(problem, OSError) else None) or str(problem)
         self.note(path, NO_MEMORY if isinstance(problem, MemoryError) else reason, not isinstance(problem, FormatError))
 
+    def uncount(self) -> None:
+        """The last failure will be counted again."""
+        self.count -= 1
+
     def take_recent(self) -> list[FailedRead]:
         """The last failure of each key since the previous call."""
         recent, self._recent = self._recent, {}

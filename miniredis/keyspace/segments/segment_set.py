@@ -22,6 +22,12 @@ class SegmentSet(Backing):
     def segment_of(self, address: bytes) -> Segment:
         return self._all_segments[slot_of(address)]
 
+    def remove(self, merged: list[Segment]) -> None:
+        """A merge has copied the needed records of these segments."""
+        for segment in merged:
+            segment.is_replaced = True
+        self.segments = [each for each in self.segments if not each.is_replaced]
+
     def address_of(self, table: Table, key: bytes) -> bytes:
         """The address of the last record with a value of this key; empty if it has none."""
         return b""

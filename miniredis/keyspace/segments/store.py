@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Iterator
 from random import Random
 from typing import Final, cast
 
@@ -10,16 +11,19 @@ from miniredis.datatypes.paging.queues import Queue
 from miniredis.datatypes.table import Table
 from miniredis.formats.codecs.long_pending import PagingLoader
 from miniredis.keyspace.database import Database
+from miniredis.keyspace.eviction import Candidate
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.account import Account
 from miniredis.keyspace.segments.backing import Backings, TableBacking
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.largest import LargestValue
+from miniredis.keyspace.segments.pages.heads import FoundPages, RunPatch
+from miniredis.keyspace.segments.pages.page_format import NO_DATABASE
 from miniredis.keyspace.segments.pages.page_segments import PageSegments
 from miniredis.keyspace.segments.pages.paged_keys import PagedKeys
 from miniredis.keyspace.segments.pages.sealing import seal
 from miniredis.keyspace.segments.pinned import PinnedValues
-from miniredis.keyspace.segments.segment import Segment, SegmentFile
+from miniredis.keyspace.segments.segment import DiskRead, Segment, SegmentFile
 from miniredis.keyspace.segments.segment_set import SegmentSet
 
 #: Cooling draws SAMPLE random warm keys; the CHOSEN least used of them are the next to leave memory.
@@ -37,8 +41,6 @@ MAX_PAGE_BYTES: Final = 1 << 19
 CACHE_PART: Final = 4
 #: The size of the page cache without hot-memory.
 UNLIMITED_CACHE_BYTES: Final = 16 << 20
-#: The least bytes of changed keys that make writers wait, however low `unsaved_limit` is.
-MIN_UNSAVED_BYTES: int = 1 << 20
 
 
 def backing_of(database: Database) -> TableBacking | None:
@@ -48,13 +50,12 @@ def backing_of(database: Database) -> TableBacking | None:
 class SegmentStore(Backings):
     """All backings of a server.  A table gets one at its first checkpoint; until then all its keys count as changed."""
 
-    def __init__(self, keyspace: Keyspace) -> None:
-        super().__init__(keyspace)
-        #: The limit for unsaved bytes: writers wait while the changed keys take half of it.  It is 0 without hot-memory
-        #: and maxdisk.
-        self.unsaved_limit: int = 0
-        #: The bytes of hot-memory that maxmemory has no room for.
-        self.shortfall: int = 0
+    def __init__(self, keyspace: Keyspace, monotonic_ns: Callable[[], int], paged_bytes: int) -> None:
+        super().__init__(keyspace, monotonic_ns)
+        #: The part of hot-memory that values may use.
+        self._granted: int = 0
+        #: The limit for the changed keys.
+        self._unsaved_limit: int = 0
         self._free_slots: list[int] = []
         self._random = Random(0)  # separate, so that cooling does not change the replies of a seeded server
         #: The keys that a pass has loaded, with their stamps.  They leave memory first, unless their stamp changes.
@@ -65,9 +66,29 @@ class SegmentStore(Backings):
         self.largest = LargestValue(keyspace)
         self.account = Account(self, self.pinned, self.largest)
         self.pages = PageSegments(self.segments, keyspace.values, self.cache)
-        self.paged_bytes: int = PAGED_BYTES
-        self._reports_pages = False
+        self.paged_bytes: int = paged_bytes
         self.cooled: int = 0
+
+    # -- orders
+
+    def set_limits(self, hot_memory: int, maxdisk: int) -> None:
+        self.limit, self.disk_limit, self.max_page_waste = hot_memory, maxdisk, 0
+        self.grant(hot_memory, hot_memory)
+
+    def grant(self, warm_bytes: int, unsaved_limit: int) -> None:
+        self._granted, self._unsaved_limit = warm_bytes, unsaved_limit
+
+    def connect(self, run_patch: RunPatch, in_reader: Callable[[DiskRead], None]) -> None:
+        """Take the functions that run a patch, and that pass a read to a thread."""
+        self.run_patch, self.cache.in_reader = run_patch, in_reader
+
+    def disconnect_readers(self) -> None:
+        self.cache.in_reader = None
+
+    def fold_patches(self, max_page_waste: int) -> None:
+        self.max_page_waste = max_page_waste
+        for backing in self.current_backings() if max_page_waste > 0 else []:
+            backing.fold_patches(max_page_waste)
 
     # -- backings and segments
 
@@ -105,6 +126,48 @@ class SegmentStore(Backings):
         """Whether the manifest lists the last record of each key."""
         return all(each.is_committed for backing in self.backings for each in backing.segments)
 
+    def awaits_commit(self) -> bool:
+        """Whether the present data has a segment that only a checkpoint can list, so that merges can free it."""
+        if any(each.segments and not each.segments[-1].is_committed for each in self.current_backings()):
+            return True
+        return any(each.dead_bytes > 0 and not each.is_committed for each in self.pages.segments)
+
+    def has_other_keyspace(self) -> bool:
+        """Whether a keyspace that will replace the server's has segments."""
+        return len([each for each in self.backings if not each.is_abandoned]) > len(self.current_backings())
+
+    def note_manifest(self, is_listed: Callable[[Segment], bool]) -> None:
+        for segment in self.segments.values():
+            segment.is_committed = is_listed(segment)
+
+    def retry_unreadable(self) -> None:
+        """Let merges try the segments again that they could not read."""
+        for segment in self.segments.values():
+            segment.unreadable_at = -1
+
+    def release_unused(self, is_listed: Callable[[Segment], bool], is_busy: bool) -> None:
+        """Give up flushed segments and dropped pages.  `is_busy`: a running checkpoint or merge may need them."""
+        for backing in [] if is_busy else [each for each in self.backings if each.is_abandoned]:
+            if not any(map(is_listed, backing.segments)):
+                self._drop(backing)
+            for segment in backing.segments:  # on a full disk, the next manifest may need their room
+                segment.is_replaced = segment.is_replaced or not is_listed(segment)
+        self.pages.collect(not is_busy and self.is_committed())
+
+    def oversized_key(self) -> Candidate | None:
+        """A key whose record alone passes maxdisk."""
+        while self.unfit_keys:
+            key = self.unfit_keys[-1]
+            for database, backing in self.current():
+                address = backing.address_of(database.table, key)
+                size = int(backing.segment_of(address).bytes_of(address)) if address else 0
+                if backing.changed.contains(key):
+                    size = min(size, database.table.memory_of(key))
+                if 0 < self.disk_limit < size + backing.paged.stored_bytes_of(key):
+                    return Candidate(0, database.index, key)
+            self.unfit_keys.pop()
+        return None
+
     def seal(self, value: Queue, key: bytes) -> None:
         seal(value, key, self.cache, self.paged_bytes, min(self.limit // PAGE_PART, MAX_PAGE_BYTES))
         self.keyspace.has_pages = True
@@ -113,24 +176,45 @@ class SegmentStore(Backings):
         self.keyspace.has_pages = True
         return PagingLoader(self.cache, key)
 
-    def thaw_all(self) -> None:
-        """Load the blocks of all lists and streams.  None of these keys may be cold.  Raises UnreadableValue."""
+    def load_all(self) -> None:
+        """Load all values, and the blocks of all lists and streams.  Raises UnreadableValue."""
+        for database, backing in self.current():
+            backing.warm_all(database.table)
         for database in self.keyspace.databases if self.keyspace.has_pages else []:
             for key, value in database.table.items():
                 if isinstance(value, Queue) and value.paged_bytes() > 0:
                     value.thaw_all()
                     database.table.measure_again(key)
 
-    def add_segment(self, file: SegmentFile, keys: KeyList) -> Segment:
+    def leave(self) -> None:
+        """Stop using segments.  Call this after `load_all`."""
+        for database, _ in self.current():
+            database.complete_key_index()
+            database.table.backing = None
+        for backing in list(self.backings):
+            self._drop(backing)
+        self.pages.leave()
+        self.keyspace.has_pages = False
+
+    def add_segment(self, file: SegmentFile, keys: KeyList, is_committed: bool = False) -> Segment:
         slot = self._free_slots.pop() if self._free_slots else len(self.segments)
         segment = self.segments[slot] = Segment(file, keys, slot)
+        segment.is_committed = is_committed
         return segment
+
+    def load_segment(self, segment: Segment, keys: KeyList, found: FoundPages) -> Iterator[None]:
+        """The steps that give the server the keys or the pages of the next segment at its start."""
+        if keys.database == NO_DATABASE:
+            self.keyspace.has_pages = True
+            return self.pages.load(segment, keys, found)
+        database = self.keyspace.databases[keys.database]
+        return self.back(self.keyspace, database).load(database, segment, keys)
 
     def remove_segment(self, segment: Segment) -> None:
         del self.segments[segment.slot]
         self._free_slots.append(segment.slot)
 
-    def drop(self, backing: TableBacking) -> None:
+    def _drop(self, backing: TableBacking) -> None:
         """Forget a backing whose segments are no longer needed."""
         self.backings.remove(backing)
         if not self.backings:
@@ -150,14 +234,10 @@ class SegmentStore(Backings):
             self.pages.collect(is_all_committed=False)
         self.account.measure()
 
-    def reported_page_bytes(self) -> int:
-        """The part of used_memory for pages that can leave memory."""
-        return self.cache.cached_bytes + self.cache.unwritten_bytes if self._reports_pages else 0
-
     def _review_pages(self) -> None:
-        cache, limit = self.cache, self.limit - self.shortfall
-        if self.keyspace.has_pages and not self._reports_pages:
-            self._reports_pages = True
+        cache, limit = self.cache, self._granted
+        if self.keyspace.has_pages and not self.reports_pages:
+            self.reports_pages = True
             self.keyspace.memory.reporters.append(cache.memory)
         free = limit - self.account.in_memory() + cache.cached_bytes
         cache.capacity = max(free, limit // CACHE_PART) if self.limit > 0 else UNLIMITED_CACHE_BYTES
@@ -176,7 +256,7 @@ class SegmentStore(Backings):
     def note_size(self, backing: TableBacking, key: bytes, weight: int, is_load: bool) -> None:
         if not is_load and weight >= self.paged_bytes:
             self.largest.note(backing, key, weight)
-        limit = min(self.limit, self.unsaved_limit)
+        limit = min(self.limit, self._unsaved_limit)
         self.pinned.note(backing, key, weight, is_load, limit, self.keyspace.clock.steady_ms)
 
     def note_uses(self) -> None:
@@ -187,37 +267,24 @@ class SegmentStore(Backings):
     def is_pinned(self, backing: TableBacking, key: bytes) -> bool:
         return self.pinned.find(backing, key) is not None
 
-    def allowed_bytes(self) -> int:
+    def _allowed_bytes(self) -> int:
         """The limit for `Account.in_memory`.  Pinned values raise it, so that other values keep half of hot-memory."""
-        limit = self.limit - self.shortfall
-        return limit + max(self.account.pinned() - limit // 2, 0)
+        return self._granted + max(self.account.pinned() - self._granted // 2, 0)
 
-    def freed_page_bytes(self) -> int:
-        """The bytes of pages that the next checkpoint sets free."""
-        total = 0
-        for backing in self.backings:
-            total += backing.paged.recorded_bytes - (0 if backing.is_abandoned else backing.paged.stored_bytes)
-        return total
+    def excess_of_pinned(self) -> int:
+        """The bytes by which large values in use make the server pass hot-memory."""
+        return max(min(self.account.in_memory(), self._allowed_bytes()) - self.limit, 0) if self.limit > 0 else 0
 
-    def rewritten_page_bytes(self) -> int:
-        """The memory of the pinned values that the next checkpoint cannot write as patches."""
-        found = [pin.backing.paged.by_key.get(pin.key) for pin in self.pinned.pins]
-        return sum([paged.clean_bytes for paged in found if paged is not None and paged.commands is None])
+    def do_changes_crowd(self) -> bool:
+        """Whether the changed keys keep the memory above its limit, however much is cooled."""
+        dirty = self.account.dirty + self.account.dirty_overhead
+        return self.is_over_limit() and dirty > self._allowed_bytes() - self.pinned.clean_weight()
 
-    def likely_growth(self, unknown: int) -> int:
-        """The growth that INFO shows.  It is capped, because the values may compress; but renamed ones return whole."""
-        removed = self.freed_page_bytes() + sum([backing.deleted_bytes for backing in self.backings])
-        return min(unknown, removed + max(self.unsaved_limit // 2, MIN_UNSAVED_BYTES))
-
-    def pressure(self) -> int:
-        """How many quarters of `unsaved_limit` the changed keys take."""
-        if self.unsaved_limit == 0:
-            return 0
-        urgent = self.account.urgent(paged_room=max(self.unsaved_limit, self.limit - self.shortfall) // 2)
-        return urgent // max(self.unsaved_limit // 4, MIN_UNSAVED_BYTES // 2)
+    def has_warm(self) -> bool:
+        return any(backing.warm.size() > 0 for backing in self.current_backings())
 
     def is_over_limit(self, more: int = 0) -> bool:
-        return self.limit > 0 and self.account.in_memory() + more > self.allowed_bytes()
+        return self.limit > 0 and self.account.in_memory() + more > self._allowed_bytes()
 
     # -- cooling
 
@@ -242,7 +309,7 @@ class SegmentStore(Backings):
 
     def cool_one(self) -> bool:
         """Drop a little used value or page from memory; False if there is none."""
-        if self.cache.cached_bytes > (self.limit - self.shortfall) // CACHE_PART:
+        if self.cache.cached_bytes > self._granted // CACHE_PART:
             return self.cache.evict()
         if self._cool_next():
             return True
@@ -272,3 +339,16 @@ class SegmentStore(Backings):
                     drawn.append((backing, key, stamp))
                     ranks.append(0 if database.access is None else database.access.coldness_of(stamp))
         self._chosen = [drawn[at] for at in sorted(range(len(drawn)), key=ranks.__getitem__)[-CHOSEN:]]
+
+    def check_invariants(self) -> None:
+        """Assert what needs no pass over the keys."""
+        for segment in self.segments.values():
+            assert segment.readers >= 0 and 0 <= segment.dead_bytes <= segment.total_bytes, segment.file.path
+        for backing in self.current_backings():
+            assert min(backing.live_bytes, backing.changed_bytes, backing.cold_weight, backing.warm_weight) >= 0
+        for _, each in self.sets():
+            numbers = [segment.file.number for segment in each.segments]
+            assert numbers == sorted(set(numbers)), "an older record would win at the next start"
+            for segment in each.segments:
+                assert self.segments.get(segment.slot) is segment, "keys refer to a forgotten segment"
+                assert not segment.is_replaced, "keys refer to a replaced segment"

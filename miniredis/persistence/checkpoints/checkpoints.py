@@ -50,9 +50,9 @@ Invariants:
 
 After a crash, files that the manifest does not list are deleted; there is no other recovery.
 
-A folder with less than MIN_DATA_BYTES, or with small keys (small_keys.py), is rewritten whole, unless hot-memory or
+A folder with less than 1 MB, or with small keys (small_keys.py), is rewritten whole, unless hot-memory or
 maxdisk is set.  A table that was loaded from an RDB file has only changed keys, so its first checkpoint converts it.
-room.py weighs the limits, and refusals.py decides what they refuse.
+policy.py decides when each operation is due, and all else about room.
 """
 
 from __future__ import annotations
@@ -67,6 +67,7 @@ from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
+from miniredis.dispatch.gates import GATE_DISK
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.formats.rdb_versions import FORMS, VALKEY_RDB_VERSION
@@ -81,7 +82,10 @@ from miniredis.keyspace.segments.segment_set import SegmentSet
 from miniredis.keyspace.segments.store import PAGED_BYTES, SegmentStore
 from miniredis.keyspace.view import KeyspaceView
 from miniredis.persistence.aof_files import AofFiles
+from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.checkpoints.damage import Damage
+from miniredis.persistence.checkpoints.figures import Upkeep
+from miniredis.persistence.checkpoints.gate import DiskGate
 from miniredis.persistence.checkpoints.refusals import SegmentRefusals
 from miniredis.persistence.checkpoints.reserve import Reserve
 from miniredis.persistence.checkpoints.room import Room
@@ -91,12 +95,6 @@ from miniredis.persistence.checkpoints.writer import CheckpointWriter
 from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.task import Task
 
-MIN_DATA_BYTES: Final = 1 << 20
-#: The least gain in bytes for a checkpoint at the last close, or after the reserve was spent.  A shorter tail is left
-#: for the next start to replay.
-CLOSING_TAIL_BYTES: Final = 1 << 16
-#: On a nearly full disk, a checkpoint must free more bytes than this.
-SHORT_TAIL_BYTES: Final = 1 << 18
 #: A server whose tail has not grown for this long counts as idle.
 IDLE_MS: Final = 2000
 RETRY_MS: Final = 1000
@@ -123,7 +121,7 @@ def _may_get_blocks(partial: Queue) -> bool:
 
 
 class Checkpoints:
-    """Decides when one server writes segments.  rewriting.py runs the operations, and reports how they end."""
+    """The segments of one server.  rewriting.py runs the operations that policy.py asks for, and reports their ends."""
 
     def __init__(self, snapshots: Snapshots, files: AofFiles) -> None:
         self._engine: Engine = snapshots.engine
@@ -132,13 +130,15 @@ class Checkpoints:
         self._files = files
         self._advance: Callable[[], None] = lambda: None
         self._finish_writing: Callable[[], None] = lambda: None
-        self.store = SegmentStore(engine.keyspace)
-        self.store.paged_bytes = PAGED_BYTES
-        self.store.monotonic_ns = engine.time.monotonic_ns
+        self._tail_size: Callable[[], int] = int
+        self.store = SegmentStore(engine.keyspace, engine.time.monotonic_ns, PAGED_BYTES)
         reserve = Reserve(engine, files, lambda work, done: snapshots.writers.in_thread(work, done))
-        self.room = Room(engine, self.store, reserve, self.wake, lambda: self.spill(engine.keyspace))
-        self.room.refusals = SegmentRefusals(engine, self.store, self.room)
-        self.segments = SegmentFiles(engine, files, self.store, reserve, self.room.may_keep_open)
+        self.room = Room(engine, self.store, reserve)
+        self._refusals = SegmentRefusals(engine, self.room)
+        self.gate = DiskGate(engine, self.store, self.room, self.wake, lambda: self.spill(engine.keyspace))
+        engine.admission.disk_rule = self.gate
+        engine.storage.is_behind, engine.storage.read_values = self.gate.is_behind, self.gate.read_values
+        self.segments = SegmentFiles(engine, files, self.store, self.room)
         snapshots.has_room = self.room.has_room_for_snapshot
         snapshots.writers.before_write = reserve.before_snapshot_write
         self.small_keys = SmallKeys(engine, self.store, self.room, self.wake)
@@ -165,11 +165,12 @@ class Checkpoints:
         self._has_spilled = False
         #: Whether an operation was running at the last `review`.
         self._was_busy = False
+        self._are_merges_behind = False
         self._retry_ms = 0
         #: Whether files are replaced despite `holds_files`.  Set from a lack of room until the merges after the next
         #: checkpoint have ended.
         self._overrides_hold = False
-        self._starts_without_rewrites = engine.config.int("auto-aof-rewrite-percentage") == 0
+        self._started_with_rewrites = engine.config.int("auto-aof-rewrite-percentage") > 0
         self._tail = 0
         self._tail_ms = 0
         self._checked = 0
@@ -177,12 +178,15 @@ class Checkpoints:
         self._loaded_ms = 0
         self.damage = Damage(self.store, engine.problems)
 
-    def drive_by(self, advance: Callable[[], None], finish_writing: Callable[[], None]) -> None:
+    def drive_by(
+        self, advance: Callable[[], None], finish_writing: Callable[[], None], tail_size: Callable[[], int]
+    ) -> None:
         """Set the callbacks of the code that runs the operations.
 
         `advance` is called when there may be something to do.  `finish_writing` blocks while segments are written.
+        `tail_size` measures the commands since the last checkpoint.
         """
-        self._advance, self._finish_writing = advance, finish_writing
+        self._advance, self._finish_writing, self._tail_size = advance, finish_writing, tail_size
 
     # -- settings
 
@@ -206,11 +210,19 @@ class Checkpoints:
             return True
         if not self.is_wanted() or self.small_keys.are_below():
             return False
-        return self.room.has_limits() or self._engine.keyspace.keys_memory() >= MIN_DATA_BYTES
+        return self.room.has_limits() or self._engine.keyspace.keys_memory() >= policy.MIN_DATA_BYTES
 
     def apply_limits(self) -> None:
-        self.room.apply_limits()
-        self._engine.keyspace.while_loading = self._while_loading if self.store.limit else None
+        config = self._engine.config
+        self.room.set_limits(config.int("hot-memory"), config.int("maxdisk"))
+        if self.room.is_limited():
+            self.turn_on()
+        self._engine.keyspace.while_loading = self._while_loading if self.room.hot_memory else None
+
+    def turn_on(self) -> None:
+        """Turn on the disk gate and the policy for room.  Call this before any table gets a backing."""
+        self._engine.admission.gates |= GATE_DISK
+        self._engine.memory_limit.use_segments(self.room, self._refusals)
 
     # -- periodic work
 
@@ -219,28 +231,57 @@ class Checkpoints:
 
     def review(self, is_busy: bool) -> None:
         """Measure, cool, delete what is unused, and let writers go on.  `is_busy`: a rewrite or a merge is running."""
-        store = self.store
-        store.review()
+        self.store.review()
         self.damage.review()
         self._delete_unused(is_busy)
         self._move_values(is_busy)
         if self.is_closing:
             self.room.evict_excess()
         self.segments.open_more()
-        self._make_way_for_merges(is_busy)
-        self.room.review(is_busy, self.is_closing, self.failure, segment_bytes(store.account.data()))
+        self._note_progress(is_busy)
+        self.room.review(self._measure(), is_busy, self.failure)
+        self.gate.release_writers(is_busy)
+        now = self.room.figures
+        if policy.is_hold_asked(now) and policy.must_end_hold(now) and not (self._overrides_hold or is_busy):
+            self._overrides_hold = True
+            self._engine.log("warning", HOLD_OVERRIDDEN)
 
-    def _make_way_for_merges(self, is_busy: bool) -> None:
-        """If spills have left much waste, let writers wait for a checkpoint and for the merges that have priority.
-
-        Another spill would keep these from beginning (invariants 6 and 12).  Further merges could take minutes.
-        """
+    def _note_progress(self, is_busy: bool) -> None:
         may_go_on, self._was_busy = is_busy or self._was_busy, is_busy
         self._has_spilled = self._has_spilled and (may_go_on or not self.store.is_committed())
-        is_exposed = self._has_spilled and may_go_on and (self.prefers_merge() or not self.store.is_committed())
-        self.room.gate.needs_merges = is_exposed and self.room.all_segment_bytes() > 2 * self.store.account.data()
-        if self.room.gate.needs_merges and not is_busy:
-            self.wake()  # to let them go on at once if no merge begins
+        # A spill keeps merges from beginning until a checkpoint has committed it (invariants 6 and 12).  Only the
+        # merges with priority count, because further ones could take minutes.
+        has_work = self._has_spilled and (self.prefers_merge() or not self.store.is_committed())
+        self._are_merges_behind = has_work and may_go_on
+        if (tail := self._tail_size()) != self._tail:
+            self._tail, self._tail_ms = tail, self._engine.keyspace.clock.steady_ms
+
+    def _measure(self) -> Upkeep:
+        store, account, config = self.store, self.store.account, self._engine.config
+        data = account.data()
+        return Upkeep(
+            min_log=config.int("auto-aof-rewrite-min-size"),
+            may_rewrite=config.int("auto-aof-rewrite-percentage") > 0,
+            started_with_rewrites=self._started_with_rewrites,
+            is_closing=self.is_closing,
+            has_failed=bool(self.failure),
+            lacks_files=self.lacks_files,
+            tail=self._tail,
+            is_idle=self._engine.keyspace.clock.steady_ms - self._tail_ms >= IDLE_MS,
+            data=data,
+            segment_size=segment_bytes(data),
+            segments=account.segments(),
+            has_backings=bool(store.backings),
+            has_uncommitted=store.awaits_commit(),
+            uncommitted_waste=account.uncommitted_waste(),
+            are_merges_behind=self._are_merges_behind,
+            replaced=account.replaced(),
+            flushed=account.flushed(),
+            freed_pages=account.freed_pages(),
+            rewritten_pages=account.rewritten_pages(),
+            do_changes_crowd=store.do_changes_crowd(),
+            has_warm=store.has_warm(),
+        )
 
     def _move_values(self, is_busy: bool) -> None:
         """Cool values; or, if the keys have become small, load them all and give the segments up."""
@@ -251,18 +292,12 @@ class Checkpoints:
             self.room.cool()
             return
         self.room.stop_cooling()
-        # A keyspace that will replace the server's may have segments too.
-        has_others = sum(not each.is_abandoned for each in self.store.backings) > len(self.store.current())
-        if not (is_busy or has_others or forkless_snapshots(self._engine).running) and self.small_keys.load():
+        is_in_use = is_busy or self.store.has_other_keyspace() or forkless_snapshots(self._engine).running
+        if not is_in_use and self.small_keys.load():
             self.load_all()
 
     def _delete_unused(self, is_busy: bool) -> None:
-        for backing in [] if is_busy else [each for each in self.store.backings if each.is_abandoned]:
-            if not any(map(self.segments.is_listed, backing.segments)):
-                self.store.drop(backing)
-            for segment in backing.segments:  # on a full disk, the next manifest may need their room
-                segment.is_replaced = segment.is_replaced or not self.segments.is_listed(segment)
-        self.store.pages.collect(not is_busy and self.store.is_committed())
+        self.store.release_unused(self.segments.is_listed, is_busy)
         for file in self.segments.take_unused():
             self._snapshots.writers.in_thread(file.delete, lambda problem: None)
 
@@ -274,7 +309,7 @@ class Checkpoints:
         segments = [] if self.is_passive else list(self.store.segments.values())
         self._checked += count
         chosen = [segments[(self._checked + at) % len(segments)] for at in range(min(count, len(segments)))]
-        if not self.store.limit:
+        if not self.room.hot_memory:
             return all(file_of(segment).is_in_place() for segment in chosen)
         for segment in chosen:
             if segment.is_committed and not self.lacks_files and file_of(segment).can_be_put_back():
@@ -284,88 +319,27 @@ class Checkpoints:
 
     def prepare_new_log(self) -> bool:
         """Whether all values can go to a new log, after the files of the old one were lost."""
-        if self.store.limit:
+        if self.room.hot_memory:
             return all(file_of(segment).descriptor >= 0 for segment in self.store.segments.values())
         return not self.load_all()
 
     # -- checkpoints
 
-    def holds_files(self, tail: int) -> bool:
-        """Whether the manifest and its files must stay, because a backup may be copying them.
+    def holds_files(self) -> bool:
+        """Whether the manifest and its files must stay for a backup, as of `review`."""
+        return policy.is_hold_asked(self.room.figures) and not self._overrides_hold
 
-        Redis's recipe for backups asks for that with auto-aof-rewrite-percentage 0.  A lack of room overrides the
-        request.  Much waste overrides it too, if the server has hot-memory and has started with the value 0.  Such a
-        server must not fill the disk.
-        """
-        config = self._engine.config
-        if config.int("auto-aof-rewrite-percentage") > 0 or self.is_closing or self.lacks_files:
-            return False
-        held = max(tail, sum(each.dead_bytes for each in self.store.segments.values() if not each.is_committed))
-        most = config.int("maxdisk")
-        if most == 0 and self.store.limit > 0 and self._starts_without_rewrites:
-            most = max(self.store.account.data(), config.int("auto-aof-rewrite-min-size"))
-        if (self.room.reserve.is_spent or self.room.is_disk_short() or 0 < most < held) and not self._overrides_hold:
-            self._overrides_hold = True
-            self._engine.log("warning", HOLD_OVERRIDDEN)
-        return not self._overrides_hold
-
-    def _is_pressed(self) -> bool:
-        """Whether changed values must go to disk.
-
-        This is also true after a failure.  The write is then tried again, so that the failure ends when its cause is
-        gone.
-        """
-        return not self.is_passive and (self.room.needs_checkpoint() or bool(self.failure))
-
-    def is_due(self, tail: int) -> bool:
-        """Whether a checkpoint is worth its cost.  `tail` is the size of the commands since the last checkpoint."""
-        store, config, now_ms = self.store, self._engine.config, self._engine.keyspace.clock.steady_ms
-        if tail != self._tail:
-            self._tail, self._tail_ms = tail, now_ms
-        backings = [backing for _, backing in store.current()]
-        if self.is_passive:
-            return False
+    def is_due(self) -> bool:
+        """Whether a checkpoint should begin, as of `review`."""
         if self._is_leaving:
-            return not store.backings  # a rewrite then replaces the segments
-        if self._is_pressed():
-            return True
-        if self.lacks_files or any(backing.segments and not backing.segments[-1].is_committed for backing in backings):
-            return True
-        if any(each.dead_bytes > 0 and not each.is_committed for each in store.pages.segments):
-            return True  # only a merge deletes it
-        if config.int("auto-aof-rewrite-percentage") == 0 and not self.room.has_limits():
-            return False
-        is_idle_with_changes = now_ms - self._tail_ms >= IDLE_MS and store.account.dirty_overhead > 0
-        if is_idle_with_changes and (self.room.excess_of_lists() > 0 or self.room.is_over_maxdisk()):
-            return True  # the new records may be smaller
-        replaced = sum(backing.changed_bytes for backing in backings)
-        flushed = sum(
-            segment.file.size
-            for backing in store.backings
-            if backing.is_abandoned
-            for segment in backing.segments
-            if segment.is_committed
-        )
-        # `gain`: the bytes that a checkpoint frees.  `cost`: the bytes that it writes again, which is all of a changed
-        # value unless the value has pages.
-        gain, cost = tail + flushed + max(replaced - store.account.dirty, 0), min(replaced, store.account.dirty)
-        gain, cost = gain + store.freed_page_bytes(), cost + store.rewritten_page_bytes()
-        data = store.account.data()
-        if self.is_closing or self.room.reserve.is_spent:
-            return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not store.backings and data > MIN_DATA_BYTES)
-        least = max(config.int("auto-aof-rewrite-min-size"), segment_bytes(data))
-        if self.room.is_disk_short():  # the log of the consumers must not use up their reserve
-            return gain > max(min(least, data // 32), SHORT_TAIL_BYTES, cost // 2)
-        if config.int("maxdisk") > 0 or now_ms - self._tail_ms >= IDLE_MS:
-            return gain > max(min(least, data // 16), MIN_DATA_BYTES, cost // 2)
-        return gain >= max(least, 2 * cost)
+            return not self.store.backings  # a rewrite then replaces the segments
+        return policy.is_checkpoint_due(self.room.figures)
 
     def _form(self, keyspace: Keyspace) -> CheckpointForm:
-        self.room.begin()
-        output = Output(segment_bytes(self.store.account.data()))
-        form = PagedForm(self.store, keyspace, output, self._engine.config.flag("rdbcompression"))
-        form.is_for_valkey = FORMS[self._engine.config.text("rdb-format")] >= VALKEY_RDB_VERSION
-        return form
+        self.turn_on()
+        config, output = self._engine.config, Output(segment_bytes(self.store.account.data()))
+        is_for_valkey = FORMS[config.text("rdb-format")] >= VALKEY_RDB_VERSION
+        return PagedForm(self.store, keyspace, output, config.flag("rdbcompression"), is_for_valkey)
 
     def begin(self) -> CheckpointWriter:
         """Write the keys as they are now."""
@@ -426,7 +400,7 @@ class Checkpoints:
             partial.load_pending_with(lambda: self.store.pending_loader(key))
         size = partial.memory() if isinstance(partial, Queue) and _may_get_blocks(partial) else 0
         unwritten = self.store.cache.unwritten_bytes
-        if resident_bytes(keyspace) + size + unwritten > max(self.store.limit // 2, MIN_DATA_BYTES):
+        if resident_bytes(keyspace) + size + unwritten > max(self.room.hot_memory // 2, policy.MIN_DATA_BYTES):
             if isinstance(partial, Queue) and size >= self.store.paged_bytes:
                 self.store.seal(partial, key)
             self.spill(keyspace)
@@ -454,7 +428,7 @@ class Checkpoints:
         task.run(self.segments.write(steps(), form.output, is_merge=False, cools=True))
 
     def is_spill_due(self) -> bool:
-        return self._engine.keyspace.clock.steady_ms >= self._retry_ms and self._is_pressed()
+        return self._engine.keyspace.clock.steady_ms >= self._retry_ms and policy.is_pressed(self.room.measure())
 
     def note_spilled(self, problem: Exception | None) -> None:
         self.failure = self._note_outcome("spill", "Values cannot be moved to disk", problem)
@@ -481,17 +455,15 @@ class Checkpoints:
         """The steps of the next merge; None if no merge is due."""
         if not self.is_passive and self._engine.keyspace.clock.steady_ms >= self._retry_ms:
             if self._engine.keyspace.clock.steady_ms >= self._retry_ms + UNREADABLE_MS:
-                for segment in self.store.segments.values():
-                    segment.unreadable_at = -1
-            is_short = self.room.wants_no_waste(self.is_closing)
+                self.store.retry_unreadable()
+            is_short = policy.wants_no_waste(self.room.figures)
             size = min(segment_bytes(self.store.account.data()), self.room.reserve.room_for_merge())
             for table, backing in self.store.sets():
                 if merged := merging.choose(backing, size, is_short, self._compacts_up_to):
                     return self._merge_steps(table, backing, merged)
-            self.room.needs_reserve = False
+            self.room.note_no_merge()
             if all(each.is_committed or each.is_replaced for each in self.store.segments.values()):
-                is_short = self.room.reserve.is_spent or self.room.is_disk_short()
-                self._overrides_hold = self._overrides_hold and is_short
+                self._overrides_hold = self._overrides_hold and policy.lacks_space(self.room.figures)
         self._compacts_up_to = -1
         return None
 
@@ -501,9 +473,7 @@ class Checkpoints:
             merging.copy_needed(table, backing, merged, output), output, is_merge=True, cools=False
         )
         added = [entry_of(each) for each in backing.segments[before:]]
-        for segment in merged:
-            segment.is_replaced = True
-        backing.segments = [each for each in backing.segments if not each.is_replaced]
+        backing.remove(merged)
         gone = {file_of(each).name for each in self.store.segments.values() if each.is_replaced}
         entries = [entry for entry in self._files.manifest.segments if entry.name not in gone]
         if added and entries and entries[-1].name.endswith(SWAPS_SUFFIX):
@@ -542,23 +512,15 @@ class Checkpoints:
         store, self.failure = self.store, ""
         if not store.is_used():
             return ""
-        if store.limit:
+        if self.room.hot_memory:
             return "hot-memory keeps values only in the append only files"
         try:
-            for database, backing in store.current():
-                backing.warm_all(database.table)
-            store.thaw_all()
+            store.load_all()
         except UnreadableValue:
             return store.failures.last
         for snapshot in list(forkless_snapshots(self._engine).running):
             snapshot.fail("the append only file was turned off")
-        for database, _ in store.current():
-            database.complete_key_index()
-            database.table.backing = None
-        for backing in list(store.backings):
-            store.drop(backing)
-        store.pages.leave()
-        store.keyspace.has_pages = False
+        store.leave()
         for file in self.segments.leave():
             self._snapshots.writers.in_thread(file.delete, lambda problem: None)
         self.room.drop_reserve()
@@ -575,22 +537,14 @@ class Checkpoints:
         assert in_use.keys() == self._files.segments_in_use, "a segment in use could be deleted as a stray"
         sequences = [entry.sequence for entry in self._files.manifest.segments + self._files.manifest.increments]
         assert sequences == sorted(set(sequences)), "Redis would refuse the order of the manifest"
-        for name, segment in in_use.items():
-            assert segment.readers >= 0 and 0 <= segment.dead_bytes <= segment.total_bytes, name
-            if is_logged:
-                assert segment.is_committed == (name in listed), f"is_committed is wrong for {name!r}"
-                assert name not in listed or self.segments.is_listed(segment), f"{name!r} could be deleted too early"
-        for _, backing in self.store.current():
-            assert min(backing.live_bytes, backing.changed_bytes, backing.cold_weight, backing.warm_weight) >= 0
-        for _, each in self.store.sets():
-            numbers = [segment.file.number for segment in each.segments]
-            assert numbers == sorted(set(numbers)), "an older record would win at the next start"
-            for segment in each.segments:
-                assert self.store.segments.get(segment.slot) is segment, "keys refer to a forgotten segment"
-                assert not segment.is_replaced, "keys refer to a replaced segment"
+        for name, segment in in_use.items() if is_logged else []:
+            assert segment.is_committed == (name in listed), f"is_committed is wrong for {name!r}"
+            assert name not in listed or self.segments.is_listed(segment), f"{name!r} could be deleted too early"
+        self.store.check_invariants()
 
     def close(self) -> None:
         self._job.cancel()
         self.small_keys.cancel()
+        self.gate.close()
         self.room.close(self.is_closing)
         self.segments.close()

@@ -141,6 +141,10 @@ class Reserve:
 
         self._in_thread(work, follow)
 
+    def take(self, size: int) -> None:
+        """Count bytes as written until the free space is read again."""
+        self.room_bytes -= size
+
     def room_for_merge(self) -> int:
         """The bytes that a merge may copy without needing the reserve.  A merge takes one segment in any case."""
         return 0 if self.is_spent else max(self.room_bytes - self._size, 0) // 2

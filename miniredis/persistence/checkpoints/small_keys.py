@@ -17,6 +17,7 @@ from miniredis.datatypes.records import KEY_OVERHEAD
 from miniredis.datatypes.table import UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.segments.store import SegmentStore
+from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.checkpoints.room import Room
 
 MANY_KEYS: Final = 10_000
@@ -54,7 +55,8 @@ class SmallKeys:
         if not self.are_below(LEAVING_BYTES) or keyspace.clock.steady_ms < self._retry_ms:
             return False
         cold = sum(db.size() - each.warm.size() - each.changed.size() for db, each in self._store.current())
-        return (keyspace.total_keys() - cold) * USED_PART >= keyspace.total_keys() or self._room.excess_of_lists() > 0
+        is_used = (keyspace.total_keys() - cold) * USED_PART >= keyspace.total_keys()
+        return is_used or policy.excess_of_lists(self._room.measure()) > 0
 
     def load(self) -> bool:
         """Return whether all values are in memory.  If they are not, start loading them in the background."""

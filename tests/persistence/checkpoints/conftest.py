@@ -9,7 +9,7 @@ from persistence.harness import DiskServer
 @pytest.fixture
 def begin(tmp_path, monkeypatch):
     """Starts a server with checkpoints in a folder, or in a copy of it with the name `copy`."""
-    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.MIN_DATA_BYTES", 0)
+    monkeypatch.setattr("miniredis.persistence.checkpoints.policy.MIN_DATA_BYTES", 0)
     servers = []
 
     def start(copy="", disk=None, **options):

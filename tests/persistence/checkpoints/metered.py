@@ -10,6 +10,7 @@ from miniredis.data_folder.disk import Disk
 from miniredis.datatypes.streams.pending_pages import PendingStub
 from miniredis.keyspace.segments import key_list, output, text
 from miniredis.keyspace.segments.segment import LOCATION, slot_of
+from miniredis.persistence.checkpoints import policy
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Status
 from persistence.harness import DiskServer
@@ -20,11 +21,11 @@ VALUE_BYTES = 1000
 #: With these constants a little data makes many segments, and a page has many blocks.
 CONSTANTS = {
     "persistence.checkpoints.checkpoints.PAGED_BYTES": PAGE_BYTES,
-    "persistence.checkpoints.checkpoints.MIN_DATA_BYTES": 2000,
+    "persistence.checkpoints.policy.MIN_DATA_BYTES": 2000,
     "persistence.checkpoints.small_keys.MANY_KEYS": 20,
     "keyspace.segments.output.MIN_SEGMENT_BYTES": 40_000,
     "keyspace.segments.merging.MIN_WASTE_BYTES": 4000,
-    "keyspace.segments.store.MIN_UNSAVED_BYTES": 4096,
+    "persistence.checkpoints.policy.MIN_UNSAVED_BYTES": 4096,
     "keyspace.segments.pinned.LARGE_BYTES": 8192,
     "keyspace.segments.pages.paged_keys.READ_BYTES": 200,
     "keyspace.segments.text.BLOCK_RECORDS": 16,
@@ -229,11 +230,11 @@ class MeteredServer(DiskServer):
         """After a checkpoint, memory and folder hold what the data needs, and nothing else."""
         self.checkpoint()
         self.rest()
-        store = self.store
+        store, now = self.store, self.persistence.checkpoints.room.measure()
         listed = sorted(Path(each.file.path) for _, held in store.sets() for each in held.segments)
         assert listed == self.segment_files() and not [*self.folder.rglob("temp-*")]
         assert sum(each.file.descriptor >= 0 for each in store.segments.values()) == len(listed)
-        assert (self.figure("hot_changed_bytes"), store.freed_page_bytes(), store.pressure()) == (0, 0, 0)
+        assert (self.figure("hot_changed_bytes"), store.account.freed_pages(), policy.pressure(now)) == (0, 0, 0)
         assert self.engine.storage.fetching == 0 and len(store.backings) == len(store.current())
         for _, backing in store.current():
             assert (backing.changed.size(), backing.expiries.unsaved.size(), backing._found_heads) == (0, 0, {})

@@ -23,7 +23,7 @@ SYNCS = {"sync", "sync_folder", "sync_path", "put_in_place"}
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch):
-    monkeypatch.setattr("miniredis.persistence.checkpoints.checkpoints.MIN_DATA_BYTES", 0)
+    monkeypatch.setattr("miniredis.persistence.checkpoints.policy.MIN_DATA_BYTES", 0)
     monkeypatch.setattr(Disk, "sync", lambda self, descriptor: None)
     monkeypatch.setattr(Disk, "sync_folder", lambda self, path: None)
 

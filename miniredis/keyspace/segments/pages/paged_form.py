@@ -52,8 +52,10 @@ class _Steps(LargeValue):
 
 
 class PagedForm(CheckpointForm):
-    def __init__(self, store: SegmentStore, keyspace: Keyspace, output: Output, compress: bool) -> None:
-        super().__init__(store, keyspace, output, compress)
+    def __init__(
+        self, store: SegmentStore, keyspace: Keyspace, output: Output, compress: bool, is_for_valkey: bool = False
+    ) -> None:
+        super().__init__(store, keyspace, output, compress, is_for_valkey)
         self._cache = store.cache
         for backing in store.backings if store.cache.unwritten else []:
             backing.paged.drop_unused_heads()
