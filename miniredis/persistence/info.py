@@ -132,6 +132,7 @@ def checkpoint_fields(persistence: Persistence) -> Fields:
         ("cold_errors", store.failures.count),
         ("maxdisk", persistence.engine.config.int("maxdisk")),
         ("disk_data_bytes", policy.shown_data_bytes(now, store.account.removed())),
+        ("disk_waste_bytes", store.account.waste()),
         ("disk_read_bytes", files.time.bytes),
         ("disk_read_usec", files.time.nanoseconds // 1000),
         ("disk_written_bytes", files.written_bytes),

@@ -42,6 +42,7 @@ DISK_GAUGES = (
     "cold_bytes",
     "maxdisk",
     "disk_data_bytes",
+    "disk_waste_bytes",
     "disk_full",
 )
 DISK_COUNTERS = ("hot_hits", "cold_hits", "cold_errors", "disk_read_bytes", "disk_written_bytes", "disk_delayed_writes")

@@ -115,7 +115,9 @@ def _of_pages(store):
         yield "patches", paged.command_bytes, sum(len(each.commands or b"") for each in keys)
         yield "pages in use", paged.stored_bytes, sum(each.stored_bytes for each in keys)
         yield "the clean parts of changed keys", paged.clean_bytes, sum(each.clean_bytes for each in keys)
-        yield "recorded pages", paged.recorded_bytes, sum(head.disk_bytes for head in heads)
+        yield "recorded pages", paged.recorded_bytes, sum(head.data_bytes for head in heads)
+        yield "the waste of patches", paged.waste_bytes, sum(each.waste_bytes for each in keys)
+        yield "the doubt of patches", paged.doubt_bytes, sum(each.doubt_bytes for each in keys)
         yield "blocks on disk", paged.paged_bytes, sum(each.size for each in extents)
         yield "the pages of heads", [head.disk_bytes for head in heads], [_pages_bytes(cache, head) for head in heads]
 

@@ -10,6 +10,7 @@ to keep its order, and a change in the middle would end the chain.
     keyspace/segments/pages/page_cache.py  reads and caches pages; page_segments.py frees those without references
     keyspace/segments/pages/paged_form.py  writes pages and heads
     persistence/checkpoints/patches.py     collects the commands on other large types, and runs them at a load
+    keyspace/segments/folding.py           lets a checkpoint write values with patches whole
     keyspace/segments/expiries.py          expiries that differ from the records of their values
     keyspace/segments/account.py           the bytes in memory and on disk
     keyspace/segments/pinned.py            large values that stay in memory while they are in use

@@ -92,9 +92,6 @@ class Backings(KeyStorage):
         self.disk_limit: int = 0
         #: The keys that got a record larger than `disk_limit`.
         self.unfit_keys: list[bytes] = []
-        #: The most deleted bytes that the pages of a value may hold; 0 for no bound.  Above it, the value is written
-        #: whole.
-        self.max_page_waste: int = 0
         self.has_lent = False
         #: Whether the running command may give a value another encoding.  That does not count as a change, but a record
         #: must store the new encoding.
@@ -343,12 +340,6 @@ class TableBacking(SegmentSet):
     def write_again(self, key: bytes) -> None:
         self.paged.stop_patch(key)
         self.note_change(key)
-
-    def fold_patches(self, max_bytes: int) -> None:
-        """Let the next checkpoint write those values in memory whole whose patches are longer than this."""
-        for key, paged in self.paged.by_key.items():
-            if paged.recorded is not None and paged.recorded.patch_bytes > max_bytes and self.warm.contains(key):
-                self.write_again(key)
 
     def note_expiry(self, table: Table, key: bytes, at_ms: int) -> None:
         address = cast("bytes | None", self.warm.peek(key))

@@ -9,6 +9,7 @@
     location  kind: 1 | offset: 4 | size: 5 | checksum: 4 | weight: 2
 
 A location describes the bytes of a value within its command.  The *weight* is the memory of the key when it is loaded.
+A page has no weight, except that of a base for patches: that may have the weight of its value.
 With HAS_PAGES, the key is preceded by its length (4) and followed by `Entry.pages`; all three count as the key.
 Numbers are little-endian.  native/store/key_lists.h reads and writes entries too.
 """

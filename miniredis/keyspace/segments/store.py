@@ -72,7 +72,7 @@ class SegmentStore(Backings):
     # -- orders
 
     def set_limits(self, hot_memory: int, maxdisk: int) -> None:
-        self.limit, self.disk_limit, self.max_page_waste = hot_memory, maxdisk, 0
+        self.limit, self.disk_limit = hot_memory, maxdisk
         self.grant(hot_memory, hot_memory)
 
     def grant(self, warm_bytes: int, unsaved_limit: int) -> None:
@@ -84,11 +84,6 @@ class SegmentStore(Backings):
 
     def disconnect_readers(self) -> None:
         self.cache.in_reader = None
-
-    def fold_patches(self, max_page_waste: int) -> None:
-        self.max_page_waste = max_page_waste
-        for backing in self.current_backings() if max_page_waste > 0 else []:
-            backing.fold_patches(max_page_waste)
 
     # -- backings and segments
 

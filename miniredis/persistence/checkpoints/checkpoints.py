@@ -59,6 +59,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
+from itertools import chain
 from typing import Final
 
 from miniredis.data_folder import names
@@ -72,7 +73,7 @@ from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.formats.rdb_versions import FORMS, VALKEY_RDB_VERSION
 from miniredis.keyspace.keyspace import Keyspace
-from miniredis.keyspace.segments import merging, uses
+from miniredis.keyspace.segments import folding, merging, uses
 from miniredis.keyspace.segments.account import resident_bytes
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
 from miniredis.keyspace.segments.output import Output, segment_bytes
@@ -86,6 +87,7 @@ from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.checkpoints.damage import Damage
 from miniredis.persistence.checkpoints.figures import Upkeep
 from miniredis.persistence.checkpoints.gate import DiskGate
+from miniredis.persistence.checkpoints.recoding import mark_outdated
 from miniredis.persistence.checkpoints.refusals import SegmentRefusals
 from miniredis.persistence.checkpoints.reserve import Reserve
 from miniredis.persistence.checkpoints.room import Room
@@ -271,6 +273,8 @@ class Checkpoints:
             data=data,
             segment_size=segment_bytes(data),
             segments=account.segments(),
+            dead=account.dead(),
+            patches=account.patches(),
             has_backings=bool(store.backings),
             has_uncommitted=store.awaits_commit(),
             uncommitted_waste=account.uncommitted_waste(),
@@ -334,6 +338,14 @@ class Checkpoints:
         if self._is_leaving:
             return not self.store.backings  # a rewrite then replaces the segments
         return policy.is_checkpoint_due(self.room.figures)
+
+    def preparation(self) -> Iterator[object] | None:
+        """The steps that mark the values which the next checkpoint must write again; None if there are none."""
+        if self.wants_compaction:
+            version = FORMS[self._engine.config.text("rdb-format")]
+            return chain(mark_outdated(self.store, version), folding.fold(self.store, None))
+        chosen = policy.folding(self.room.figures)
+        return None if chosen is None else folding.fold(self.store, chosen)
 
     def _form(self, keyspace: Keyspace) -> CheckpointForm:
         self.turn_on()
@@ -456,10 +468,10 @@ class Checkpoints:
         if not self.is_passive and self._engine.keyspace.clock.steady_ms >= self._retry_ms:
             if self._engine.keyspace.clock.steady_ms >= self._retry_ms + UNREADABLE_MS:
                 self.store.retry_unreadable()
-            is_short = policy.wants_no_waste(self.room.figures)
+            percent = policy.merge_percent(self.room.figures)
             size = min(segment_bytes(self.store.account.data()), self.room.reserve.room_for_merge())
-            for table, backing in self.store.sets():
-                if merged := merging.choose(backing, size, is_short, self._compacts_up_to):
+            for table, backing in sorted(self.store.sets(), key=lambda each: -merging.most_dead_share(each[1])):
+                if merged := merging.choose(backing, size, percent, self._compacts_up_to):
                     return self._merge_steps(table, backing, merged)
             self.room.note_no_merge()
             if all(each.is_committed or each.is_replaced for each in self.store.segments.values()):

@@ -32,6 +32,9 @@ class Upkeep:
     segment_size: int = 0
     #: All segments in use.
     segments: int = 0
+    #: Their waste: dead records and deletions, and patches.
+    dead: int = 0
+    patches: int = 0
     #: Whether any table has had a checkpoint.
     has_backings: bool = False
     #: Whether a segment waits for a manifest, and the dead records in such segments.
@@ -77,6 +80,7 @@ class Figures:
         on_disk: int,
         growth: int,
         placed: int,
+        doubt: int,
         free: int,
         logged: int,
         is_reserve_spent: bool,
@@ -114,6 +118,7 @@ class Figures:
         self.growth: Final = growth
         #: The pages of values with a new key.  They count in `on_disk` only when a head of that key lists them.
         self.placed: Final = placed
+        self.doubt: Final = doubt
 
         #: The free space of the disk, with the reserve file.
         self.free: Final = free

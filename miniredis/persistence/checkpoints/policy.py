@@ -10,9 +10,13 @@ Eviction cannot be undone, so keys are evicted only for what lasts and is known:
    their `_least_hot` bytes.
 2. Without hot-memory, maxmemory limits the data as in Redis.  Values leave memory to pay for the lists of warm and
    changed keys.
-3. maxdisk evicts and refuses by the sizes of records.  A changed key counts with its last record until it has a new
-   one.  Where the changes may have passed the limit and nothing can be evicted, writers wait for these records.
+3. maxdisk evicts and refuses by the data, never by waste.  A changed key counts with its last record until it has a
+   new one, and a value with patches by an estimate.  Where the data may have passed the limit unseen and nothing can be
+   evicted, writers wait for the records that show its size.
 4. A value that can never fit is refused.  If that shows only when it is saved, it is the first key to be evicted.
+
+Waste has one bound for the whole folder.  Patches may take half of it; beyond that, their values are written whole.
+Merges keep the dead records within the rest.
 
 Nothing is refused below a limit.  Beyond it lies a *reserve* for the workers of queues, so that they can work them off:
 
@@ -29,6 +33,8 @@ from enum import Enum, auto
 from typing import Final
 
 from miniredis.dispatch.memory_limit import NO_CLAIM, WHOLE_RESERVE
+from miniredis.keyspace.segments import merging
+from miniredis.keyspace.segments.folding import Folding
 from miniredis.persistence.checkpoints.figures import Figures
 from miniredis.persistence.checkpoints.reserve import MARGIN_BYTES, MIN_BYTES, ROOMY_BYTES
 
@@ -36,16 +42,20 @@ from miniredis.persistence.checkpoints.reserve import MARGIN_BYTES, MIN_BYTES, R
 HOT_PART: Final = 8
 #: The reserve for workers is 1/RESERVE_PART of maxmemory or maxdisk.  On the disk it is 1/RESERVE_PART of the data.
 RESERVE_PART: Final = 8
-#: Near maxdisk, the deleted parts of a value and the changes of unknown size may each take 1/DOUBT_PART of maxdisk.
-DOUBT_PART: Final = 64
+#: Without eviction, the doubt may pass maxdisk by 1/DOUBT_PART of it.  With less, edits near the limit would cost
+#: many times their size.
+DOUBT_PART: Final = 32
 #: Without eviction, changes of unknown size may pass maxdisk by 1/UNSURE_PART of the data before writers wait.
 UNSURE_PART: Final = 256
 #: Changes may exceed maxmemory or maxdisk by 1/SLACK_PART before they force a checkpoint.
 SLACK_PART: Final = 16
 #: Fewer bytes than this are never worth a checkpoint.
 SMALL_BYTES: Final = 1 << 16
-#: The segments of a closed folder may exceed maxdisk by 1/WASTE_PART.  With less, each close would copy much more.
-WASTE_PART: Final = 25
+#: The bound for waste, as a percentage of the data.  Under uniform overwrites a record is then copied 0.8 times.  Less
+#: waste would need more copies.
+WASTE_PERCENT: Final = 45
+#: The segments of a closed folder may exceed maxdisk by this percentage.  With less, each close would copy much more.
+CLOSED_PERCENT: Final = 4
 #: The least bytes of changed keys that make writers wait, however low the limits are.
 MIN_UNSAVED_BYTES: int = 1 << 20
 #: Without a limit, a folder with less data has no segments.  A shorter log is not worth an early checkpoint.
@@ -75,6 +85,8 @@ class Wait(Enum):
     LOG = auto()
     #: The merges that have priority.  Another spill would keep these from beginning.
     MERGES = auto()
+    #: Checkpoints that write values whole, because patches are far beyond their bound.
+    PATCHES = auto()
 
 
 class Limit(Enum):
@@ -214,10 +226,15 @@ def _is_unsure(now: Figures) -> bool:
     return _unknown_excess(now) > now.on_disk // UNSURE_PART
 
 
-def max_page_waste(now: Figures) -> int:
-    """The most deleted bytes that the pages of a value may hold; 0 for no bound."""
-    is_near = now.maxdisk > 0 and data_bytes(now) + now.dirty_overhead > now.maxdisk - now.maxdisk // RESERVE_PART
-    return max(now.maxdisk // DOUBT_PART, SMALL_BYTES) if is_near else 0
+def _doubt_slack(now: Figures) -> int:
+    return now.maxdisk // DOUBT_PART
+
+
+def _doubt_excess(now: Figures) -> int:
+    """The bytes by which patches may hide that the data has passed maxdisk.  With eviction the estimate suffices."""
+    if now.maxdisk == 0 or now.may_evict or now.is_replica:
+        return 0
+    return now.doubt - max(now.maxdisk - data_bytes(now), 0)
 
 
 def has_room_for_snapshot(now: Figures) -> bool:
@@ -274,6 +291,55 @@ def _is_log_long(now: Figures) -> bool:
     return now.logged > _workers_bytes(now) // 3
 
 
+# -- waste
+
+
+def _needed_bytes(now: Figures) -> int:
+    return max(now.upkeep.segments - now.upkeep.dead - now.upkeep.patches, 1)
+
+
+def _is_closing_over_maxdisk(now: Figures) -> bool:
+    return now.upkeep.is_closing and 0 < now.maxdisk * (100 + CLOSED_PERCENT) // 100 < now.upkeep.segments
+
+
+def allowed_waste(now: Figures) -> int:
+    """The one bound for dead records, deletions and patches."""
+    needed = _needed_bytes(now)
+    return needed // 100 if lacks_space(now) or _is_closing_over_maxdisk(now) else needed * WASTE_PERCENT // 100
+
+
+def _allowed_patches(now: Figures) -> int:
+    """A value can be far larger in memory than on disk, so a few patches are not worth writing it whole."""
+    return max(allowed_waste(now) // 2, SMALL_BYTES if _is_closing_over_maxdisk(now) else now.upkeep.segment_size)
+
+
+def merge_percent(now: Figures) -> int:
+    """0 while the waste is within its bound.  Otherwise the percentage of the data that dead records may take."""
+    allowed = allowed_waste(now)
+    allowed -= min(now.upkeep.patches, allowed // 2)
+    return max(100 * allowed // _needed_bytes(now), 1) if now.upkeep.dead > max(allowed, merging.MIN_WASTE_BYTES) else 0
+
+
+def folding(now: Figures) -> Folding | None:
+    """Which values with patches the next checkpoint must write whole; None if none."""
+    if now.doubt == 0 or now.is_passive or now.is_reserve_spent or now.upkeep.has_failed:
+        return None
+    memory = max(unsaved_limit(now), MIN_UNSAVED_BYTES) // 4
+    if now.upkeep.patches > _allowed_patches(now):
+        return Folding(is_for_waste=True, gain=now.upkeep.patches - _allowed_patches(now) // 2, memory=memory)
+    if _doubt_excess(now) > _doubt_slack(now):
+        return Folding(is_for_waste=False, gain=_doubt_excess(now) - _doubt_slack(now) // 2, memory=memory)
+    if now.upkeep.is_idle and 0 < disk_excess(now) <= now.doubt:  # the data may be within the limit after all
+        return Folding(is_for_waste=False, gain=now.doubt, memory=memory)
+    return None
+
+
+def _are_patches_far_behind(now: Figures) -> bool:
+    if now.doubt == 0 or is_hold_asked(now) or folding(now) is None:
+        return False
+    return now.upkeep.patches > 2 * _allowed_patches(now) or _doubt_excess(now) > 2 * _doubt_slack(now)
+
+
 # -- waiting
 
 
@@ -291,6 +357,8 @@ def wait(now: Figures) -> Wait:
         return Wait.MERGES
     if pressure(now) >= WAITING_PRESSURE:
         return Wait.CHANGES
+    if _are_patches_far_behind(now):
+        return Wait.PATCHES
     return Wait.LOG if _is_log_long(now) else Wait.NOTHING
 
 
@@ -360,7 +428,8 @@ def is_pressed(now: Figures) -> bool:
     if pressure(now) >= CHECKPOINT_PRESSURE or _is_log_long(now) or _is_unsure(now):
         return True
     if now.maxdisk > 0:
-        is_in_doubt = 0 < max_page_waste(now) < max(now.growth, upkeep.freed_pages)
+        is_near = data_bytes(now) + now.dirty_overhead > now.maxdisk - now.maxdisk // RESERVE_PART
+        is_in_doubt = is_near and max(now.growth, upkeep.freed_pages) > max(_doubt_slack(now), SMALL_BYTES)
         if (is_in_doubt and not now.may_evict) or _unknown_excess(now) > _slack(now.maxdisk):
             return True
     return not upkeep.has_warm and min(excess_of_lists(now), now.dirty_overhead) > _slack(now.maxmemory)
@@ -371,7 +440,7 @@ def is_checkpoint_due(now: Figures) -> bool:
     upkeep, data = now.upkeep, data_bytes(now)
     if now.is_passive:
         return False
-    if is_pressed(now) or upkeep.lacks_files or upkeep.has_uncommitted:
+    if is_pressed(now) or upkeep.lacks_files or upkeep.has_uncommitted or folding(now) is not None:
         return True
     if not upkeep.may_rewrite and not has_limits(now):
         return False
@@ -409,9 +478,3 @@ def must_end_hold(now: Figures) -> bool:
     if most == 0 and now.hot_memory > 0 and not upkeep.started_with_rewrites:
         most = max(data_bytes(now), upkeep.min_log)
     return lacks_space(now) or 0 < most < max(upkeep.tail, upkeep.uncommitted_waste)
-
-
-def wants_no_waste(now: Figures) -> bool:
-    """Whether merges must free what they can, whatever that costs."""
-    is_over = now.maxdisk > 0 and now.upkeep.segments > now.maxdisk + now.maxdisk // WASTE_PART
-    return lacks_space(now) or (now.upkeep.is_closing and is_over)

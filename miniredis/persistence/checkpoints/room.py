@@ -95,6 +95,7 @@ class Room(RoomPolicy):
             on_disk=on_disk,
             growth=account.growth(),
             placed=engine.keyspace.statistics.placed_page_bytes - self._placed_in_heads,
+            doubt=account.doubt,
             free=reserve.room_bytes,
             logged=self._logged_bytes,
             is_reserve_spent=reserve.is_spent,
@@ -209,7 +210,6 @@ class Room(RoomPolicy):
                 reserve.keep(policy.reserve_file_bytes(now, reserve.is_disk_short))
             if self.is_limited():
                 reserve.watch_disk(is_near=policy.disk_shortage(now) > -ROOMY_BYTES)
-        self._store.fold_patches(policy.max_page_waste(now))
         self._note_disk(reserve.is_spent, failure if policy.is_failure_lasting(now) else "")
         self.update()
 

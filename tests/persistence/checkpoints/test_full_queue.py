@@ -589,15 +589,17 @@ def test_the_patches_of_a_hash_that_compresses_do_not_fill_maxdisk(begin):
     assert b"OOM" not in send(server, client, [[b"HSET", b"h", b"n%d" % n, bytes(100_000)] for n in range(25)])
 
 
-def test_the_patches_of_a_hash_make_room_when_maxdisk_is_lowered(begin):
+def test_the_patches_of_a_hash_do_not_count_when_maxdisk_is_lowered(begin):
     client = (server := begin(hot_memory="50mb")).client()
     for first, end in (0, 60), (60, 80):
         send(server, client, [[b"HSET", b"h", b"%d" % n, bytes(100_000)] for n in range(first, end)])
         server.checkpoint()
-    assert client.run("CONFIG SET maxdisk 1mb") == OK and figure(server, "disk_data_bytes") > MB
+    assert figure(server, "disk_data_bytes") < MB / 5 < MB < figure(server, "disk_waste_bytes")
+    assert client.run("CONFIG SET maxdisk 1mb") == OK
+    assert send(server, client, [[b"SET", b"k", VALUE]]) == OK
     for _ in range(5):
         server.poll(1)
-    assert client.call(b"SET", b"k", VALUE) == OK and figure(server, "disk_data_bytes") < MB / 5
+    assert figure(server, "disk_data_bytes") + figure(server, "disk_waste_bytes") < MB / 5
 
 
 @pytest.mark.parametrize("line", ["RENAME jobs old", "MOVE jobs 1", "COPY jobs old", "SAVE"])

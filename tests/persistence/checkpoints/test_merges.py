@@ -106,7 +106,7 @@ def test_a_merge_that_meets_damage_is_tried_once_a_minute_until_the_key_is_repla
 
 @pytest.mark.parametrize("failing", ["open", "write", "read"])
 def test_a_checkpoint_or_merge_that_fails_leaves_nothing_behind(folder, failing):
-    server, keys, failures = folder.filled(30), some_keys(30), []
+    server, keys, failures = folder.filled(150), some_keys(150), []
     rewriter = server.persistence.rewriter
 
     def fails(kind):
@@ -115,7 +115,7 @@ def test_a_checkpoint_or_merge_that_fails_leaves_nothing_behind(folder, failing)
 
     for spared in range(4):
         server.order("DEL list", ["RPUSH", "list", *[bytes(3000)] * 24])
-        server.fill(server.random.sample(keys, 20))
+        server.fill(server.random.sample(keys, 120))
         server.disk.failing, calls = fails, count()
         server.checkpoint()
         server.rest()

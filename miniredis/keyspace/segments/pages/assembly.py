@@ -40,7 +40,7 @@ class Assembly:
             name, data = argv[2], argv[3]
             blocks = decode_blocks(data, self._keyspace.limits) if name.startswith(BLOCKS) else []
             self._cache.unwritten[number_of(name)] = NewPage(name, blocks, [] if blocks else [data])
-            self._found.add(number_of(name), page_summary(name, blocks, data))
+            self._found.add(number_of(name), page_summary(name, blocks, data), weight=0)
         elif argv[1] == HEADS_KEY:
             self._heads[db_index, argv[2]] = argv[3]
         else:

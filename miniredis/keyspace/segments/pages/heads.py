@@ -59,12 +59,14 @@ class Head:
         #: The memory of the key when it is loaded, without the blocks behind stubs.
         self.weight = weight
         self.base: Page | None = None
+        #: The weight of the value when its base was written; 0 if only a lost key list had it.
+        self.base_weight: int = 0
         self.index: Page | None = None
         #: The stubs of the items, followed by the stubs of pending entries.
         self.stubs: list[QueueBlock] = []
         self.ids: bytes = b""
         self.patches: list[Page] = []
-        #: The bytes of the blocks behind the stubs.  `measure` sets this field and the next three.
+        #: The bytes of the blocks behind the stubs.  `measure` sets this field and the next four.
         self.paged_bytes: int = 0
         #: The bytes on disk of the base.
         self.base_bytes: int = 0
@@ -72,6 +74,8 @@ class Head:
         self.patch_bytes: int = 0
         #: The bytes on disk of all pages of the head.
         self.disk_bytes: int = 0
+        #: The bytes that the value would take if it were written whole.  With patches this is an estimate.
+        self.data_bytes: int = 0
 
     def is_queue(self) -> bool:
         return len(self.stubs) > 0 or len(self.ids) > 0
@@ -88,6 +92,18 @@ class Head:
             extent = cast(Extent, stub.extent())
             self.paged_bytes += extent.size
             self.disk_bytes += min(cache.disk_bytes(extent.page), extent.size)
+        if not self.patches:
+            self.base_weight, self.data_bytes = self.weight, self.disk_bytes
+        elif self.base_weight > 0:  # the value is taken to compress as well as its base
+            self.data_bytes = min(self.base_bytes * self.weight // self.base_weight, self.disk_bytes)
+        else:
+            self.data_bytes = min(self.base_bytes, self.weight)
+
+    def doubt_bytes(self) -> int:
+        """By how much `data_bytes` may be wrong."""
+        if self.patches and self.base_weight == 0:
+            return self.disk_bytes
+        return self.patch_bytes + max(self.base_bytes - self.data_bytes, 0)
 
     def text(self) -> bytes:
         words: list[bytes] = [] if self.index is None else [b"%b%d" % (INDEX, self.index.number)]
@@ -189,10 +205,13 @@ class FoundPages:
         self._cache = cache
         self._pages: dict[int, Page] = {}
         self._stubs: dict[int, QueueBlock] = {}
+        self._weights: dict[int, int] = {}
         #: The keys that lack pages.
         self.incomplete: list[bytes] = []
 
-    def add(self, number: int, summary: bytes) -> None:
+    def add(self, number: int, summary: bytes, weight: int) -> None:
+        if weight > 0:
+            self._weights[number] = weight
         self._cache.last_number = max(self._cache.last_number, number)
         if number not in self._pages:
             self._pages[number] = Page(self._cache, number)
@@ -243,6 +262,6 @@ class FoundPages:
                 elif word.startswith(PATCH):
                     head.patches.append(page)
                 else:
-                    head.base = page
+                    head.base, head.base_weight = page, self._weights.get(page.number, 0)
         head.measure(self._cache)
         return head if is_usable and (head.base is not None or head.stubs) else None

@@ -50,6 +50,8 @@ class NewPage:
         self.blocks = blocks
         self.parts = parts
         self.text: DeflatedText | None = None
+        #: The memory of the value, if the page is the base for patches.
+        self.weight: int = 0
         self.memory: int = _memory_of(blocks)
         #: The size of the page on disk.  For blocks it is an estimate until they are encoded.
         self.disk_bytes: int = self.memory + sum([len(part) for part in parts])

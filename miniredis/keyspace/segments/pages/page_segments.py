@@ -44,7 +44,7 @@ class PageSegments(SegmentSet):
                 number, address = number_of(entry.key), segment.address(record, entry.location)
                 segment.has_pending_pages = segment.has_pending_pages or entry.key.startswith((PENDING, INDEX))
                 if found is not None:
-                    found.add(number, entry.pages)
+                    found.add(number, entry.pages, int(entry.weight))
                 if found is not None or self._cache.forget_unwritten(number) or number in self._cache.addresses:
                     self._place(number, segment, address)
                 else:

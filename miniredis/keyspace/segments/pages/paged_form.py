@@ -87,12 +87,14 @@ class PagedForm(CheckpointForm):
         entry = Entry(new.name, HAS_PAGES)
         entry.pages = page_summary(new.name, new.blocks, parts[0] if parts else b"")
         new.disk_bytes = sum([len(part) for part in parts])
-        entry.size, entry.checksum = new.disk_bytes, checksum_of(parts)
+        entry.size, entry.checksum, entry.weight = new.disk_bytes, checksum_of(parts), new.weight
         self.output.add(self.store.pages.no_table, self.store.pages, entry, parts)
 
-    def _write_new_page(self, letter: bytes, parts: list[bytes]) -> Page:
+    def _write_new_page(self, letter: bytes, parts: list[bytes], weight: int = 0) -> Page:
         page = self._cache.add_bytes(letter, parts)
-        self._write_page(self._cache.unwritten[page.number], parts)
+        new = self._cache.unwritten[page.number]
+        new.weight = weight
+        self._write_page(new, parts)
         return page
 
     def _write_head(self, table: Table, entry: Entry, head: Head) -> None:
@@ -189,10 +191,9 @@ class PagedForm(CheckpointForm):
         is_exact = not backing.recent.contains(key) and not paged.is_pending
         backing.paged.stop_patch(key)
         head = Head(Kind(kind_line(value, 0, version, b"", has_extension=False)), entry.weight)
-        if last is not None and commands is not None and 0 < self.store.max_page_waste < _waste(last, head, commands):
-            commands = None
         if last is not None and commands is not None and is_exact and _may_follow(last, head):
             head.kind, head.base = last.kind.with_encoding(head.kind.encoding()), last.base
+            head.base_weight = last.base_weight
             head.patches = last.patches + ([self._write_new_page(PATCH, [bytes(commands)])] if commands else [])
             head.measure(self._cache)
             self._write_head(table, entry, head)
@@ -211,7 +212,7 @@ class PagedForm(CheckpointForm):
         kind = head.kind = entry.kind
         if kind.code != PLAIN:
             parts = _payload(kind.code, parts, kind.version)
-        head.base = self._write_new_page(STRING if kind.code == PLAIN else PAYLOAD, parts)
+        head.base = self._write_new_page(STRING if kind.code == PLAIN else PAYLOAD, parts, head.weight)
         head.measure(self._cache)
         self._write_head(table, entry, head)
 
@@ -223,11 +224,6 @@ def _payload(code: int, body: list[bytes], version: int) -> list[bytes]:
     for part in parts:
         crc = crc64(part, crc)
     return [*parts, crc.to_bytes(8, "little")]
-
-
-def _waste(last: Head, head: Head, commands: bytearray) -> int:
-    """The bytes that a further patch might leave on disk, although they are deleted from the value."""
-    return max(last.base_bytes - head.weight, 0) + last.patch_bytes + len(commands)
 
 
 def _may_follow(last: Head, head: Head) -> bool:

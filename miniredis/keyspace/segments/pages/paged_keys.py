@@ -2,7 +2,8 @@
 
 A checkpoint writes these commands as a patch, instead of the value.  That is right only if they explain every change.
 So each change makes its key *pending*, until persistence/checkpoints/patches.py adds the logged form of the command.
-A key that stays pending is written whole.  So is a key whose patches have reached half of its size.
+A key that stays pending is written whole.  So is a key whose patches have reached half of its size, since
+each load runs them.  The room that patches take on disk has one bound for all keys (persistence/checkpoints/policy.py).
 """
 
 from __future__ import annotations
@@ -42,6 +43,9 @@ class PagedKey:
         self.clean_bytes: int = 0
         #: The share of this key in `PagedKeys.stored_bytes`.
         self.stored_bytes: int = 0
+        #: The shares of this key in `PagedKeys.waste_bytes` and `PagedKeys.doubt_bytes`.
+        self.waste_bytes: int = 0
+        self.doubt_bytes: int = 0
 
 
 class PagedKeys:
@@ -50,8 +54,11 @@ class PagedKeys:
         self.pending: list[PagedKey] = []
         self._unmeasured: dict[bytes, PagedKey] = {}
         self.command_bytes: int = 0
-        #: The bytes of the pages of all recorded heads.
+        #: The data in the pages of all recorded heads.
         self.recorded_bytes: int = 0
+        #: What these pages take beyond that because of patches, and by how much both figures may be wrong.
+        self.waste_bytes: int = 0
+        self.doubt_bytes: int = 0
         #: The bytes that the blocks behind the stubs of all recorded heads would take in memory.
         self.paged_bytes: int = 0
         #: The part of `recorded_bytes` that is still in use, as of `measure`.
@@ -125,16 +132,18 @@ class PagedKeys:
         if paged is None:
             return
         if paged.recorded is not None:
-            self.recorded_bytes -= paged.recorded.disk_bytes
+            self.recorded_bytes -= paged.recorded.data_bytes
             self.paged_bytes -= paged.recorded.paged_bytes
         if is_head:
             assert paged.head is not None
             paged.recorded = paged.head
-            self.recorded_bytes += paged.head.disk_bytes
+            self.recorded_bytes += paged.head.data_bytes
             self.paged_bytes += paged.head.paged_bytes
-            self._count(paged, 0, paged.head.disk_bytes)
+            self._count(paged, 0, paged.head.data_bytes)
+            self.count_patches(paged, paged.head.disk_bytes - paged.head.data_bytes, paged.head.doubt_bytes())
             self._unmeasured[key] = paged
         else:
+            self.count_patches(paged, 0, 0)
             self.stop_patch(key)
             self._count(paged, 0, 0)
             self._unmeasured.pop(key, None)
@@ -145,6 +154,11 @@ class PagedKeys:
         for paged in self.by_key.values():
             if paged.commands is None:
                 paged.head = None
+
+    def count_patches(self, paged: PagedKey, waste_bytes: int, doubt_bytes: int) -> None:
+        self.waste_bytes += waste_bytes - paged.waste_bytes
+        self.doubt_bytes += doubt_bytes - paged.doubt_bytes
+        paged.waste_bytes, paged.doubt_bytes = waste_bytes, doubt_bytes
 
     def _count(self, paged: PagedKey, clean_bytes: int, stored_bytes: int) -> None:
         self.clean_bytes += clean_bytes - paged.clean_bytes
@@ -159,4 +173,4 @@ class PagedKeys:
             if head is not None and changed.contains(key) and not isinstance(value, ColdValue):
                 clean = min(table.last_memory_of(key), head.weight)
                 left = clean + min(value.paged_bytes() if isinstance(value, Value) else 0, head.paged_bytes)
-                self._count(paged, clean, head.disk_bytes * left // max(head.weight + head.paged_bytes, 1))
+                self._count(paged, clean, head.data_bytes * left // max(head.weight + head.paged_bytes, 1))
