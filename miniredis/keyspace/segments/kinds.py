@@ -28,7 +28,7 @@ _PACKED: Final = {
 _LIMITS: Final[dict[bytes, dict[str, int]]] = {
     b"intset": {"set_max_intset_entries": _ANY},
     b"listpack": {**_PACKED, "set_max_intset_entries": 0, "list_max_listpack_size": -5},
-    b"listpackex": _PACKED,
+    b"listpackex": {**_PACKED, "set_max_intset_entries": 0},
     b"hashtable": {"hash_max_listpack_entries": 0, "set_max_listpack_entries": 0, "set_max_intset_entries": 0},
     b"skiplist": {"zset_max_listpack_entries": 0},
 }

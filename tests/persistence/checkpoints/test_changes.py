@@ -83,6 +83,13 @@ def test_a_set_keeps_its_encoding_on_disk_after_its_last_expiry(begin, members):
     assert run(again, "SADD s c; SCARD s") == b":3\r\n"
 
 
+def test_a_set_with_an_expiry_keeps_its_encoding_on_disk_beyond_the_limit_of_intsets(begin):
+    server = begin(set_max_intset_entries="3")
+    run(server, "SADD s a; SADD s 1 2 3 4 5; SREM s a; SADD s b; SEXPIRE s 99 MEMBERS 1 5")
+    server.checkpoint()
+    assert run(begin("copy", set_max_intset_entries="3"), "SMEMBERS s; OBJECT ENCODING s") == b"$10\r\nlistpackex\r\n"
+
+
 class UncachedDisk(Disk):
     """The system has nothing in its cache."""
 
