@@ -61,7 +61,7 @@ class Site:
         #: The last audit, flush, change of directives and change of an index; and when nodes had different indexes.
         self.audited_s = self.flushed_s = self.configured_s = self.defined_s = self.differed_s = -1.0
         #: The bytes that changes justify on each disk, and the number of times that all data may be written.
-        self.changed_bytes = self.full_copies = self.peak_bytes = 0
+        self.changed_bytes = self.full_copies = self.peak_bytes = self.peak_data_bytes = 0
         self.has_faults = self.is_moving = False
         #: The slot that has moved last, and its tag while all clients crowd on it.
         self.moved_slot, self.busy_tag = self._areas[b"{a}"], ""

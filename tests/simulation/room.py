@@ -1,7 +1,9 @@
 """Checks the limits of one server: they hold, and neither evict nor refuse more than they must."""
 
+import os
 from collections import Counter
 
+import disk_plan
 from miniredis.commands.declaration import DENYOOM, WRITE
 from simulation.weights import bounds_of
 from simulation.world import Cause
@@ -42,6 +44,35 @@ class Room:
         self._is_adding = self._may_use_reserve = False
         self._refusals = 0
         self._client_bytes = 0
+        #: The most that the manual has planned for its folder so far, and what an earlier process has left there.
+        self._planned_bytes, self._inherited_bytes = 0, machine.disk.used_bytes()
+        #: Whether the plan does not apply: it has run without a limit, held its files for a backup, or met a bad disk.
+        self._is_unplanned = False
+        self._manifests = machine.disk.manifests
+
+    def _watch_folder(self) -> None:
+        """The files of the log keep to the plan of the manual.  They are largest when a manifest is replaced."""
+        config, machine, site = self.engine.config, self.machine, self.machine.site
+        has_limit = config.int("hot-memory") or config.int("maxdisk")
+        self._is_unplanned |= (
+            not has_limit or not config.int("auto-aof-rewrite-percentage") or machine.had([Cause.DISK])
+        )
+        if self._is_unplanned or not machine.is_ready:
+            return
+        site.peak_data_bytes = data = max(site.peak_data_bytes, machine.store().account.data())
+        # One request may be as large as a value.  A full synchronisation adds two copies of the data.
+        largest, copies = site.plan.largest_bytes, 2 * (len(site.machines) > 1)
+        planned = disk_plan.planned_bytes(config, data, largest) + largest + copies * data
+        self._planned_bytes = planned = max(self._planned_bytes, planned)
+        if self._manifests != machine.disk.manifests:
+            self._manifests, folder = machine.disk.manifests, machine.service.persistence.persistence.files.folder()
+            used = sum(each.stat().st_size for each in os.scandir(folder) if each.is_file()) - self._inherited_bytes
+            self.world.require(used <= planned, f"{machine} takes {used} bytes of its disk, but the plan is {planned}")
+            self.world.counts["checked plans"] += 1
+
+    def _has_planned_disk(self) -> bool:
+        needed = self._planned_bytes + self._inherited_bytes + disk_plan.free_bytes()
+        return not self._is_unplanned and needed <= self.machine.disk.capacity
 
     def _limit(self, name: str, share: float) -> float:
         """With a share of the reserve, which is an eighth more; of maxmemory only with hot-memory."""
@@ -79,6 +110,7 @@ class Room:
         """Call this before each command and after each turn."""
         self._client_bytes = max(self._client_bytes, self.engine.clients.memory.total)
         self._is_adding = False
+        self._watch_folder()
         errors = self.engine.stats.error_counts
         refusals = errors.get(b"OOM", 0) + errors.get(b"EXECABORT", 0)
         if refusals != self._refusals and self.world.now > self._full_s + PROOF_S and self._is_short(0):
@@ -97,7 +129,7 @@ class Room:
             return False
         if b"disk is full" in error:
             is_short = is_for_others and disk.free_bytes() < DISK_MARGIN_BYTES + 3 * disk.used_bytes()
-            return is_short or self.machine.had([Cause.DISK], since_s)
+            return (is_short and not self._has_planned_disk()) or self.machine.had([Cause.DISK], since_s)
         if b"its value >" in error:
             limit = config.int("maxdisk" if b"maxdisk" in error else "maxmemory")
             tables = [database.table for database in self.plain.engine.keyspace.databases]

@@ -109,6 +109,12 @@ HOLD_OVERRIDDEN: Final = (
 SEGMENTS: Final = ProblemKind(
     "segments", "Check the disk. Make dir writable, and free room in it.", expiry_ms=2 * UNREADABLE_MS
 )
+REWRITTEN_VALUES: Final = ProblemKind(
+    "rewritten_values",
+    "Set hot-memory, also if all values fit into it: a small change of a large value is then stored as a small patch.",
+    expiry_ms=60_000,
+    directives=("hot-memory",),
+)
 
 #: The steps of a merge, which return the segments for the next manifest.
 Merge = Generator[object, None, list[ManifestEntry]]
@@ -356,6 +362,9 @@ class Checkpoints:
     def begin(self) -> CheckpointWriter:
         """Write the keys as they are now."""
         self._written_before = self.segments.written_bytes
+        if policy.is_amplifying(self.room.figures):
+            cause = "Checkpoints for maxdisk write large values whole for small changes, and writers wait for that"
+            self._engine.problems.enter(REWRITTEN_VALUES, "", cause)
         self.room.note_new_tail()
         return CheckpointWriter(self._snapshots, self._files, self.segments, self._form(self._engine.keyspace))
 

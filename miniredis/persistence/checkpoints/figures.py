@@ -82,6 +82,7 @@ class Figures:
         placed: int,
         doubt: int,
         free: int,
+        log: int,
         logged: int,
         is_reserve_spent: bool,
         is_stuck: bool,
@@ -122,6 +123,8 @@ class Figures:
 
         #: The free space of the disk, with the reserve file.
         self.free: Final = free
+        #: `Upkeep.tail`, and the requests that were admitted since that was measured.
+        self.log: Final = log
         #: The requests that were admitted on a nearly full disk since the last checkpoint began.
         self.logged: Final = logged
         #: Whether the reserve file was given up.

@@ -49,6 +49,10 @@ DOUBT_PART: Final = 32
 UNSURE_PART: Final = 256
 #: Changes may exceed maxmemory or maxdisk by 1/SLACK_PART before they force a checkpoint.
 SLACK_PART: Final = 16
+#: The limit for the changed keys is at most 1/FREE_PART of the free disk space.
+FREE_PART: Final = 8
+#: A checkpoint *amplifies* if it writes this many times the bytes of the commands that it replaces.
+AMPLIFICATION: Final = 32
 #: Fewer bytes than this are never worth a checkpoint.
 SMALL_BYTES: Final = 1 << 16
 #: The bound for waste, as a percentage of the data.  Under uniform overwrites a record is then copied 0.8 times.  Less
@@ -179,8 +183,10 @@ def pressure(now: Figures) -> int:
     limit = unsaved_limit(now)
     if limit == 0:
         return 0
-    urgent = now.unsaved - min(now.in_pages, max(limit, warm_bytes(now)) // 2)
-    return max(urgent, 0) // max(limit // 4, MIN_UNSAVED_BYTES // 2)
+    # Changes need several times their size on the disk, so they must not make it short.
+    most = now.free // FREE_PART
+    urgent = now.unsaved - min(now.in_pages, max(min(max(limit, warm_bytes(now)), most), 0) // 2)
+    return max(urgent, 0) // max(min(limit, most) // 4, MIN_UNSAVED_BYTES // 2)
 
 
 # -- maxdisk
@@ -268,6 +274,11 @@ def is_disk_short(now: Figures) -> bool:
     return has_limits(now) and disk_shortage(now) > 0
 
 
+def is_disk_tight(now: Figures) -> bool:
+    """Whether the log must stay short, because half of the free space is needed already."""
+    return has_limits(now) and disk_shortage(now) > -now.free // 2
+
+
 def lacks_space(now: Figures) -> bool:
     return now.is_reserve_spent or is_disk_short(now)
 
@@ -284,11 +295,16 @@ def reserve_file_bytes(now: Figures, is_nearly_full: bool) -> int:
 
 
 def _is_log_long(now: Figures) -> bool:
-    """Bookkeeping that is deleted at once fills only the log.
+    """Whether the log has outgrown its room, as when few keys change faster than checkpoints end.
 
-    The old and the new log coexist during a checkpoint, so each may take a third of the workers' space.
+    The old and the new log coexist during a checkpoint.  On a tight disk, each may take a third of the workers' space.
     """
-    return now.logged > _workers_bytes(now) // 3
+    if now.logged > _workers_bytes(now) // 3:
+        return True
+    usual = max(now.upkeep.min_log, now.upkeep.segment_size)
+    if now.log <= 2 * usual or not has_limits(now) or is_hold_asked(now) or now.upkeep.has_failed:
+        return False
+    return now.log > 2 * (usual + min(now.upkeep.data, max(unsaved_limit(now) // 2, now.largest)))
 
 
 # -- waste
@@ -305,7 +321,11 @@ def _is_closing_over_maxdisk(now: Figures) -> bool:
 def allowed_waste(now: Figures) -> int:
     """The one bound for dead records, deletions and patches."""
     needed = _needed_bytes(now)
-    return needed // 100 if lacks_space(now) or _is_closing_over_maxdisk(now) else needed * WASTE_PERCENT // 100
+    if now.is_reserve_spent or _is_closing_over_maxdisk(now):
+        return needed // 100
+    # Waste must go before the disk is short: it may take two thirds of the space that is spare without it.
+    spare = now.upkeep.dead + now.upkeep.patches - disk_shortage(now)
+    return max(min(needed * WASTE_PERCENT // 100, 2 * spare // 3), needed // 100)
 
 
 def _allowed_patches(now: Figures) -> int:
@@ -355,10 +375,10 @@ def wait(now: Figures) -> Wait:
         return Wait.SIZE
     if _are_merges_needed(now):
         return Wait.MERGES
-    if pressure(now) >= WAITING_PRESSURE:
-        return Wait.CHANGES
     if _are_patches_far_behind(now):
         return Wait.PATCHES
+    if pressure(now) >= WAITING_PRESSURE:
+        return Wait.CHANGES
     return Wait.LOG if _is_log_long(now) else Wait.NOTHING
 
 
@@ -400,6 +420,11 @@ def verdict(now: Figures, share: int) -> Verdict:
     if of_disk >= of_memory and of_disk > 0:
         return Verdict(share, Limit.MAXDISK if is_stopped else Limit.NONE, now.maxdisk, disk, is_short)
     return Verdict(share, Limit.MAXMEMORY if is_stopped else Limit.NONE, now.maxmemory, memory, is_short)
+
+
+def is_reserve_used_up(now: Figures) -> bool:
+    """Whether maxmemory or maxdisk stops even the workers."""
+    return verdict(now, WHOLE_RESERVE).limit is not Limit.NONE
 
 
 def fits_maxmemory(size: int, maxmemory: int, share: int) -> bool:
@@ -453,11 +478,18 @@ def is_checkpoint_due(now: Figures) -> bool:
     if upkeep.is_closing or now.is_reserve_spent:  # a shorter tail is left for the next start to replay
         return gain >= max(SMALL_BYTES, cost // 2) or (not upkeep.has_backings and data > MIN_DATA_BYTES)
     least = max(upkeep.min_log, upkeep.segment_size)
-    if is_disk_short(now):  # the log of the consumers must not use up their reserve
+    if is_disk_tight(now):
         return gain > max(min(least, data // 32), MIN_BYTES, cost // 2)
     if now.maxdisk > 0 or upkeep.is_idle:
         return gain > max(min(least, data // 16), MIN_DATA_BYTES, cost // 2)
     return gain >= max(least, 2 * cost)
+
+
+def is_amplifying(now: Figures) -> bool:
+    """Whether maxdisk forces a checkpoint that writes values whole for small changes, which patches would avoid."""
+    rewritten = min(now.upkeep.replaced, now.dirty)
+    is_forced = now.hot_memory == 0 and pressure(now) >= CHECKPOINT_PRESSURE
+    return is_forced and rewritten > max(AMPLIFICATION * now.log, MIN_DATA_BYTES)
 
 
 def is_hold_asked(now: Figures) -> bool:

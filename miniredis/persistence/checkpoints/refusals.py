@@ -24,6 +24,7 @@ from miniredis.keyspace.segments.key_list import weight_at
 from miniredis.keyspace.segments.segment import LOCATION
 from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.checkpoints.policy import ADMITTED, Limit, Verdict
+from miniredis.persistence.checkpoints.reserve import history_note
 from miniredis.persistence.checkpoints.room import Room
 from miniredis.resp.errors import ReplyError, out_of_memory
 
@@ -31,6 +32,10 @@ OVER_MAXDISK: Final = b"OOM command not allowed when the data > 'maxdisk'."
 FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
 SHORT_DISK: Final = b"OOM command not allowed when the disk is full but for the reserve for consumers."
 TOO_LARGE_FOR_DISK: Final = b"OOM command not allowed when the disk is full for a request of this size."
+RESERVE_USED_UP: Final = (
+    "The reserve is used up too, so workers are refused as well. Results that they keep count as data: let these "
+    "expire sooner, or keep none."
+)
 #: The most bytes of arguments with which a worker's script may overdraw again.  It may do so because it may be the
 #: script that drains the queue.
 OVERDRAFT_BYTES: Final = 4096
@@ -223,7 +228,12 @@ class SegmentRefusals(Refusals):
         elif not error and policy.is_disk_short(now) and engine.problems.find(DATA_LIMIT_ON_DISK) is not None:
             error = SHORT_DISK  # only a refusal begins this problem: many merges make the disk short briefly
         if error:
-            engine.problems.enter(DATA_LIMIT_ON_DISK, "", f"Commands that add data are refused: {error.decode()}")
+            cause = f"Commands that add data are refused: {error.decode()}"
+            if error == SHORT_DISK:
+                cause += history_note(engine.config)
+            elif policy.is_reserve_used_up(now):
+                cause += f" {RESERVE_USED_UP}"
+            engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
         return len(error) > 0
 
 

@@ -14,6 +14,7 @@ import os
 from contextlib import suppress
 from typing import Final
 
+from miniredis.config.config import Config
 from miniredis.data_folder import names
 from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
@@ -39,6 +40,12 @@ UNKNOWN_BYTES: Final = 1 << 60
 
 def is_full_disk(problem: Exception | None) -> bool:
     return isinstance(problem, OSError) and problem.errno in (errno.ENOSPC, errno.EDQUOT)
+
+
+def history_note(config: Config) -> str:
+    """The end of a message about a full disk.  Deleting keys frees nothing that a history still has."""
+    note = " The history keeps replaced files, so lower aof-history-seconds or move aof-history-dir to another disk."
+    return note if config.int("aof-history-seconds") > 0 else ""
 
 
 class Reserve:
@@ -157,8 +164,8 @@ class Reserve:
         return had_room
 
     def report(self) -> None:
-        cause = "Commands that add data are refused: the disk is full (No space left on device)"
-        self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
+        cause = "Commands that add data are refused: the disk is full (No space left on device)."
+        self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause + history_note(self._engine.config))
 
     def note_room(self) -> None:
         self.is_spent = False

@@ -41,6 +41,7 @@ class Room(RoomPolicy):
         self.is_disk_full = False
         #: The cause for which checkpoints fail.  Empty until the changed keys have no more room.
         self.lasting_failure = ""
+        self._log_bytes: int = 0
         self._logged_bytes: int = 0
         #: `Statistics.placed_page_bytes` at the beginning of the last checkpoint, and of the last one that was written.
         self._placed_at_begin: int = 0
@@ -97,6 +98,7 @@ class Room(RoomPolicy):
             placed=engine.keyspace.statistics.placed_page_bytes - self._placed_in_heads,
             doubt=account.doubt,
             free=reserve.room_bytes,
+            log=self._log_bytes,
             logged=self._logged_bytes,
             is_reserve_spent=reserve.is_spent,
             is_stuck=self.takes_no_data(),
@@ -179,7 +181,8 @@ class Room(RoomPolicy):
     def count_request(self, size: int) -> None:
         """Subtract a request that will be logged from the free disk space."""
         self.reserve.take(size)
-        if self.reserve.room_bytes < 2 * ROOMY_BYTES and policy.disk_shortage(self.figures) + size > 0:
+        self._log_bytes += size
+        if self.reserve.room_bytes < 4 * ROOMY_BYTES and policy.is_disk_tight(self.figures):
             self._logged_bytes += size
 
     def note_new_tail(self) -> None:
@@ -199,7 +202,7 @@ class Room(RoomPolicy):
 
     def review(self, upkeep: Upkeep, is_busy: bool, failure: str) -> None:
         """Take new figures, and resize the reserve.  `failure` is the cause if the last checkpoint has failed."""
-        reserve, self._upkeep = self.reserve, upkeep
+        reserve, self._upkeep, self._log_bytes = self.reserve, upkeep, upkeep.tail
         now = self.update()
         if not self._has_reserve():
             self.drop_reserve()

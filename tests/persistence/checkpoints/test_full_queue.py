@@ -784,3 +784,30 @@ def test_the_results_of_workers_do_not_fill_the_disk_and_the_reserve_returns(beg
     for _ in range(5):
         server.poll(1)
     assert figure(server, "disk_full") == 0 and reserve.exists()
+
+
+@pytest.mark.parametrize("line", [b"HSET %d n 1", b"SET %0200d 1"], ids=["hashes", "long names"])
+def test_small_keys_that_are_not_written_yet_leave_the_reserve_to_workers(begin, line):
+    name_workers(server := begin(maxdisk="200kb", hot_memory="64mb"))
+    client = server.client()
+    for number in count():
+        if b"OOM" in send(server, client, [(line % number).split()]):
+            break
+    server.checkpoint()
+    assert 200 * 1024 < figure(server, "disk_data_bytes") < 204 * 1024
+    assert worker_of(server).run("SET result 1") == OK
+
+
+def test_the_standing_problem_says_when_the_reserve_is_used_up(begin):
+    name_workers(server := begin(maxdisk="400kb", **PLAIN))
+    for client, is_said in (server.client(), False), (worker_of(server), True):
+        fill(server, client)
+        assert listed(server) == ["data_limit"]
+        assert (b"Results that they keep count as data" in run(server, "INFO problems")) == is_said
+
+
+@pytest.mark.parametrize("seconds", ["0", "60"])
+def test_the_standing_problem_of_a_full_disk_names_a_history(begin, seconds):
+    store(server := begin(aof_history_seconds=seconds, **PLAIN), range(2))
+    server.persistence.checkpoints.room.on_write_error(OSError(errno.ENOSPC, "No space left on device"))
+    assert (b"lower aof-history-seconds" in run(server, "INFO problems")) == (seconds == "60")

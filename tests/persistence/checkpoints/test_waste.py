@@ -4,6 +4,7 @@ import pytest
 
 from miniredis.resp.errors import ReplyError
 from persistence.checkpoints.metered import SETTINGS
+from persistence.checkpoints.test_problems import listed
 
 pytestmark = pytest.mark.medium
 HASHES, FIELDS, FIELD_BYTES = 20, 60, 500
@@ -117,3 +118,24 @@ def test_a_damaged_value_keeps_its_patches_and_stops_nothing(folder):
     server.rewrite()
     assert [key for key in KEYS if server.head(key).patches] == KEYS[:1]
     assert "damaged_value" in server.problems() and server.call("SET k v") == b"OK"
+
+
+def test_small_changes_that_rewrite_whole_values_are_a_problem_until_hot_memory_is_set(folder):
+    server = folder.start(hot_memory=0, maxdisk=4 * DATA_BYTES)
+    for key in KEYS:
+        server.fill_hash(key, FIELDS * FIELD_BYTES)
+    server.rest()
+
+    def written():
+        with server.measured() as costs:
+            for key in KEYS * 3:
+                server.order(["HINCRBY", key, "count", 1])
+                server.turn()
+        return costs["disk_written_bytes"]
+
+    assert server.problems() == set()
+    assert written() > 2 * DATA_BYTES and server.problems() == {"rewritten_values"}
+    server.order("CONFIG SET hot-memory 9mb")
+    written()
+    server.rest(61)
+    assert written() < DATA_BYTES / 10 and listed(server) == []

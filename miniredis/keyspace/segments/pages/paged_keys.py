@@ -102,6 +102,8 @@ class PagedKeys:
         paged = self.by_key.get(key)
         if paged is not None and paged.commands is not None:
             self.command_bytes -= len(paged.commands)
+            # Only the next record shows what the commands have done to the size of the value.
+            self.count_patches(paged, paged.waste_bytes, paged.doubt_bytes + len(paged.commands))
             paged.commands, paged.is_pending = None, False
 
     def end_command(self) -> None:
