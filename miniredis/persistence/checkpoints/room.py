@@ -46,7 +46,7 @@ class Room(RoomPolicy):
         #: `Statistics.placed_page_bytes` at the beginning of the last checkpoint, and of the last one that was written.
         self._placed_at_begin: int = 0
         self._placed_in_heads: int = 0
-        self._upkeep = Upkeep()
+        self._upkeep = Upkeep(min_log=engine.config.int("auto-aof-rewrite-min-size"))
         #: The count of changes at the last `update`; -1 if something else has outdated `figures`.
         self._updated_at: int = -1
         self.figures: Figures = self.measure()
