@@ -151,6 +151,22 @@ def guess_manifest(prefix: bytes, files: list[bytes]) -> Manifest | None:
     return manifest if manifest.base is not None and len(manifest.increments) <= 1 else None
 
 
+def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manifest | None:
+    """The manifest for the files with these names, if they have replaced files that `listed` still names."""
+    if {entry.name for entry in listed.files()} <= set(files):
+        return None
+    # A key list tells that its segment was there: a merge deletes both.
+    found = guess_manifest(prefix, sorted({name.removesuffix(names.KEY_LIST.encode()) for name in files}))
+    if found is None or found.base is None or listed.base is None or found.base.sequence < listed.base.sequence:
+        return None
+    if found.base.sequence > listed.base.sequence:
+        return found
+    last = max([entry.sequence for entry in listed.segments if entry.name.endswith(SEGMENT_SUFFIX)], default=0)
+    is_merged = any(entry.name.endswith(SEGMENT_SUFFIX) and entry.sequence > last for entry in found.segments)
+    has_same_tail = [entry.name for entry in found.increments] == [entry.name for entry in listed.increments]
+    return found if is_merged and has_same_tail and {entry.name for entry in found.files()} <= set(files) else None
+
+
 def _verify(text: bytes) -> bool:
     """Return True if there is a valid checksum, False if there is none.  Raises FormatError if it does not match."""
     if not text.startswith(b"#CRC64:"):

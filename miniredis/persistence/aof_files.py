@@ -22,6 +22,7 @@ from miniredis.formats.manifest import (
     Manifest,
     ManifestEntry,
     guess_manifest,
+    newer_manifest,
     parse_manifest,
 )
 from miniredis.persistence import remedies
@@ -355,12 +356,19 @@ class AofFiles:
         with suppress(OSError):
             if self.disk.size(path) >= entry.size:
                 return
-        manifest = self.manifest_path()
+        manifest, present = self.manifest_path(), [os.fsencode(name) for name in self._names()]
+        if newer_manifest(self.manifest, self.prefix(), present) is not None:
+            problem = f"{manifest} is older than the files beside it, which have replaced some that it lists"
+            raise LoadError(
+                remedies.explained(problem, remedies.fix(manifest, "writes a manifest for the newer files"))
+            )
         remedy = remedies.without_log(manifest) if entry is self.manifest.files()[0] else remedies.cut(manifest)
         if entry is self.manifest.base and self.manifest.segments:
             remedy = remedies.empty_base(manifest)
         elif entry in self.manifest.segments:
             remedy = remedies.new_swaps(manifest) if entry.name.endswith(SWAPS_SUFFIX) else remedies.drop_keys(manifest)
+        if self.manifest.segments and sum(each.name not in present for each in self.manifest.files()) > 1:
+            remedy = remedies.drop_files(manifest)
         if not self.disk.exists(path):
             problem = f"{manifest}: the file {os.fsdecode(entry.name)} is in the manifest but not on the disk"
             raise LoadError(remedies.explained(problem, "Put it back if you can", remedy))

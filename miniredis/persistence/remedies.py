@@ -32,6 +32,11 @@ def drop_keys(manifest: str) -> str:
     return f"{_command('--fix --force', manifest)} drops only the damaged keys of that segment"
 
 
+def drop_files(manifest: str) -> str:
+    effect = "drops what they had. Without these options it only says how many keys that keeps"
+    return f"Further files are missing too. {_command('--fix --force', manifest)} {effect}"
+
+
 def empty_base(manifest: str) -> str:
     return f"{_command('--fix --force', manifest)} keeps all keys, and drops {IN_BASE}"
 

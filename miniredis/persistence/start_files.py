@@ -37,7 +37,7 @@ from typing import Final
 from miniredis.config.config import Config
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import Disk
-from miniredis.data_folder.folder import PRIVATE_FOLDER, Folder
+from miniredis.data_folder.folder import PRIVATE_FOLDER, SYNCED_NOTE, Folder
 from miniredis.data_folder.settings import (
     LIMITS,
     NEED_LOG,
@@ -119,6 +119,13 @@ class StartFiles:
         for file in files:
             file.has_old_renames = 0 < number <= upgrades.LAST_WITH_OLD_RENAMES
         return files
+
+    def has_lost_log(self) -> bool:
+        """Whether the private files of `miniredis.open` tell of a log that is wanted, but has no manifest any more."""
+        config = self.engine.config
+        if self.is_preloaded or not config.flag("appendonly") or self.disk.exists(self.log_files.manifest_path()):
+            return False
+        return self.disk.exists(Folder(config.string("dir"), self.disk).file(SYNCED_NOTE))
 
     def _newest(self) -> list[LoadedFile]:
         preloaded = self.engine.config.string("preload-file")

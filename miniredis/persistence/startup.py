@@ -31,6 +31,11 @@ SHORTENED_LOG: Final = ProblemKind(
     "Unless you have removed commands on purpose, stop the server and put a complete copy of the file back.",
     expiry_ms=24 * 3_600_000,
 )
+LOST_LOG: Final = ProblemKind(
+    "lost_log",
+    "Unless you have removed it on purpose, stop the server and put a copy of that directory in its place.",
+    expiry_ms=24 * 3_600_000,
+)
 
 
 class Startup:
@@ -58,6 +63,7 @@ class Startup:
             elif self.checkpoints.room.has_limits():
                 raise LoadError(NEEDS_LOG)
             files = self.start_files.choose()
+            self._report_lost_log(files)
             if self.checkpoints.room.hot_memory:  # the load will write segments into the log's directory
                 self._set_aside_unread()
             loading = Loading(self.engine, self.disk, files)
@@ -130,6 +136,13 @@ class Startup:
         advice = "Give each server its own dir or dbfilename"
         self.engine.log("warning", f"{other.program} (PID {other.pid}) may be saving to {snapshot} too. {advice}")
         return True
+
+    def _report_lost_log(self, chosen: list[LoadedFile]) -> None:
+        """The start goes on, because moving the directory away is the way to begin anew."""
+        if not any(file.is_log for file in chosen) and self.start_files.has_lost_log():
+            result = f"only {chosen[0].path} is loaded, which may be older" if chosen else "the database is empty"
+            cause = f"{self.files.folder()} had an append-only file, which is gone. So {result}"
+            self.engine.problems.enter(LOST_LOG, "", cause)
 
     def _compare_with_stop(self, loaded: list[LoadedFile]) -> None:
         for entry, file in zip(self.files.manifest.increments[-1:], loaded[-1:], strict=False):

@@ -154,3 +154,14 @@ def test_a_stop_without_new_writes_leaves_the_manifest_alone(written: Written) -
     before = written.file(".manifest").stat()
     DiskServer(written.folder, None, **written.options).load().persistence.stop(False)
     assert written.file(".manifest").stat().st_ino == before.st_ino
+
+
+@pytest.mark.parametrize("had_log", [False, True])
+def test_a_folder_that_has_lost_its_log_says_so(tmp_path: Path, had_log: bool) -> None:
+    (tmp_path / ".miniredis").mkdir()
+    if had_log:
+        (tmp_path / ".miniredis" / "synced").write_text("1 0 0")
+    for is_said in (had_log, False):  # the first start makes a new log
+        server = DiskServer(tmp_path, appendonly="yes").load()
+        assert [each.kind.name for each in server.engine.problems.listed()] == ["lost_log"] * is_said
+        assert server.persistence.stop(save=False)

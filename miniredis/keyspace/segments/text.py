@@ -260,6 +260,21 @@ def list_keys(read: Callable[[int, int], bytes], size: int, number: int, registr
     return keys.finish(database)
 
 
+def apply_keys(data: bytes, keys: set[tuple[bytes, bytes]]) -> None:
+    """Add the keys of a sound segment to `keys`, as (database, key), and remove those that it deletes."""
+    reader, database = AofReader(0, len(data)), b"0"
+    reader.feed(data)
+    reader.finish()
+    while (event := reader.next_event()) not in (aof.END, aof.TORN):
+        name = reader.argv[0] if event == aof.COMMAND else b""
+        if name == b"SELECT":
+            database = reader.argv[1]
+        elif name in (b"SET", b"RESTORE"):
+            keys.add((database, reader.argv[1]))
+        elif name == b"DEL":
+            keys.discard((database, reader.argv[1]))
+
+
 def _entry_of(argv: list[bytes], end: int, number: int, registry: ValueRegistry) -> Entry:
     """The entry of a record that ends at this offset."""
     if argv[0] == b"DEL" and len(argv) == 2:

@@ -30,10 +30,12 @@ from miniredis.formats.manifest import (
     Manifest,
     ManifestEntry,
     guess_manifest,
+    newer_manifest,
     parse_manifest,
 )
 from miniredis.keyspace.segments.key_list import KeyList, segment_size
 from miniredis.keyspace.segments.pages.page_format import NO_DATABASE
+from miniredis.keyspace.segments.text import apply_keys
 from miniredis.persistence.checks.check_rdb import CHUNK, Say, check_rdb, folder_of, run_program
 from miniredis.persistence.checks.segment_repair import (
     LOST_ELEMENT,
@@ -58,10 +60,10 @@ HELP = f"""{USAGE}
 
 Reads the files of an append-only log, and says whether they can be loaded. The exit status is 0 if so, or if they were
 mended. Name the manifest (appendonlydir/appendonly.aof.manifest) to check all files in their order. What a repair
-removes or replaces is kept as FILE.unread-1.
+removes or replaces is kept as FILE.unread-1. Without options it changes nothing, and says how many keys a repair keeps.
 
   --fix              cut a torn record or zero bytes from the end of the last file, accept that whole commands were
-                     removed or added, replace a lost or damaged manifest, and drop the damaged keys of a segment
+                     removed or added, replace a lost, damaged or older manifest, and drop the damaged keys of a segment
   --fix --force      also end the log before any other damage, and write a damaged *.swap.aof anew
   --renew-checksums  accept all files as they are, after you have edited them
   --truncate-to-timestamp <unix seconds>
@@ -90,6 +92,7 @@ class AofReport:
     has_stamps: bool = False
     has_expiries: bool = False  # False only if no key has one
     commands: int = 0
+    keys: int = 0  # those of the RDB part
 
 
 @dataclass
@@ -116,6 +119,7 @@ def check_aof(path: str, until_s: int = -1, disk: Disk | None = None) -> AofRepo
         if disk.read_part(path, 0, CHUNK).startswith(MAGICS) or path.endswith(names.RDB_BASE):
             snapshot = check_rdb(path, disk)
             report.text_start, report.has_expiries = snapshot.size, snapshot.expiring > 0
+            report.keys = snapshot.keys
             with suppress(KeyError, ValueError):
                 report.first_time_s = int(snapshot.aux["ctime"])
         text_end = max(disk.size_without_zeros(path, report.size), report.text_start)
@@ -146,6 +150,17 @@ def _events(reader: AofReader, path: str, disk: Disk) -> Iterator[tuple[int, int
             reader.feed(read(fed, CHUNK))
             if reader.fed() == fed:  # the end of the file, or the zeros before it, which the reader ignores
                 reader.finish()
+
+
+def _count_commands(report: AofReport, end: int, disk: Disk) -> int:
+    """The commands on data that begin before an offset."""
+    reader, count = AofReader(report.text_start, report.size, verify=False), 0
+    with suppress(FormatError):
+        for event, start in _events(reader, report.path, disk):
+            if start >= end:
+                break
+            count += event == aof.COMMAND and reader.argv[0].upper() not in (b"SELECT", b"MULTI", b"EXEC", b"PING")
+    return count
 
 
 def _may_set_expiry(argv: list[bytes]) -> bool:
@@ -183,6 +198,7 @@ class LogCheck:
         self._manifest_path: str = named if named.endswith(names.MANIFEST) else self._find_manifest()
         self._manifest: Manifest = Manifest()
         self._is_manifest_kept: bool = False
+        self._has_foretold: bool = False
 
     def _find_manifest(self) -> str:
         """The manifest of a file that is to be changed: its place in the log decides what is safe."""
@@ -216,31 +232,41 @@ class LogCheck:
         if not path:
             self._manifest.base = ManifestEntry(os.fsencode(os.path.basename(self._named)), 1, BASE)
             return
+        prefix = os.fsencode(os.path.basename(path).removesuffix(names.MANIFEST))
+        files = [os.fsencode(name) for name in self._disk.list(self._folder or ".")]
         try:
             self._manifest = parse_manifest(self._disk.read_file(path))
-            return
         except (FormatError, FileNotFoundError) as problem:
-            if not options.fix and not options.renew:
-                raise LogCheckError(f"{path}: {problem}") from None
-            self._say(f"{path}: {problem}")
-        if options.renew:
-            self._manifest = parse_manifest(self._disk.read_file(path), verify=False)
-        else:
-            prefix = os.fsencode(os.path.basename(path).removesuffix(names.MANIFEST))
+            if options.renew:
+                self._say(f"{path}: {problem}")
+                self._manifest = parse_manifest(self._disk.read_file(path), verify=False)
+                self._write_manifest()
+                return
             # A key list tells that its segment was there, and how long it was.
-            files = {os.fsencode(name.removesuffix(names.KEY_LIST)) for name in self._disk.list(self._folder or ".")}
-            guessed = guess_manifest(prefix, sorted(files))
-            if guessed is None:
-                raise LogCheckError(f"{path}: not replaced, since the folder has not just one base and its increment")
-            if guessed.segments and not guessed.increments and not options.force:
-                raise LogCheckError(f"{path}: the *.incr.aof with the latest writes is lost too. --force accepts that")
+            known = {name.removesuffix(names.KEY_LIST.encode()) for name in files}
+            self._replace_manifest(str(problem), guess_manifest(prefix, sorted(known)))
+        else:
+            if (newer := newer_manifest(self._manifest, prefix, files)) is not None:
+                self._replace_manifest("it is older than the files beside it, and --fix lists these", newer)
+
+    def _replace_manifest(self, problem: str, guessed: Manifest | None) -> None:
+        path, options = self._manifest_path, self._options
+        if guessed is not None:
             self._manifest = guessed
+            for entry in guessed.segments:
+                with suppress(FileNotFoundError):
+                    entry.size = segment_size(self._disk.read_file(self._path(entry) + names.KEY_LIST))
+                entry.has_pending_pages = self._has_pages(entry)  # the next start knows better
             if guessed.segments:  # other logs may be older than the record, and a start finds that out (upgrades.py)
-                for entry in guessed.segments:
-                    with suppress(FileNotFoundError):
-                        entry.size = segment_size(self._disk.read_file(self._path(entry) + names.KEY_LIST))
-                    entry.has_pending_pages = self._has_pages(entry)  # the next start knows better
                 guessed.record_format()
+            self._foretell()
+        if not options.fix:
+            raise LogCheckError(f"{path}: {problem}")
+        self._say(f"{path}: {problem}")
+        if guessed is None:
+            raise LogCheckError(f"{path}: not replaced, since the folder has not just one base and its increment")
+        if guessed.segments and not guessed.increments and not options.force:
+            raise LogCheckError(f"{path}: the *.incr.aof with the latest writes is lost too. --force accepts that")
         self._write_manifest()
 
     def _write_manifest(self) -> None:
@@ -253,6 +279,39 @@ class LogCheck:
         self._disk.replace(path, self._manifest.format(checksum=True))
         self._say(f"{path}: written anew")
 
+    # -- what a repair keeps
+
+    def _foretell(self) -> None:
+        """Say what a repair keeps, once and before it changes anything.  Only a server can run the later commands."""
+        if self._has_foretold:
+            return
+        self._has_foretold = True
+        manifest, disk = self._manifest, self._disk
+        in_segments: set[tuple[bytes, bytes]] = set()
+        for entry in manifest.segments:
+            if entry.name.endswith(SEGMENT_SUFFIX) and not self._has_pages(entry):
+                with suppress(FormatError):
+                    apply_keys(self._sound_text(entry), in_segments)
+        keys, commands = len(in_segments), 0
+        for entry in manifest.increments if manifest.segments else manifest.files():
+            if not disk.exists(path := self._path(entry)):
+                break
+            report = check_aof(path, disk=disk)
+            is_cut = bool(report.problem) and report.fault != aof.EDITED
+            keys += report.keys
+            commands += _count_commands(report, report.good_up_to if is_cut else report.size, disk)
+            if is_cut:
+                break
+        self._say(f"A repair keeps {keys} keys, and {commands} later commands that add, change or delete keys")
+
+    def _sound_text(self, entry: ManifestEntry) -> bytes:
+        """The text of a segment after its repair."""
+        disk, path = self._disk, self._path(entry)
+        data = disk.read_file(path) if disk.exists(path) else b""
+        if data and len(data) >= entry.size and not check_aof(path, disk=disk).problem:
+            return data
+        return (self._repair_by_key_list(entry, data) or without_damaged_blocks(data))[0]
+
     # -- segments: they have no order in time, so the log is never ended within them
 
     def _check_base_of_segments(self, entry: ManifestEntry) -> None:
@@ -262,8 +321,9 @@ class LogCheck:
             self._check_file(0)
             return
         self._say(f"{path}: {problem}")
+        self._foretell()
         if not (self._options.fix and self._options.force):
-            raise LogCheckError(f"Put it back if you can. --fix --force keeps all keys, and drops {IN_BASE}.")
+            raise LogCheckError(f"Put it back if you can. --fix --force drops what it had: {IN_BASE}.")
         if disk.exists(path):
             self._say(f"{path}: it is kept in {disk.keep_rest(path, 0)}")
         entry.size = -1
@@ -285,6 +345,7 @@ class LogCheck:
             self._say(f"{path}: {report.commands} commands, {report.size} bytes, as they were written")
             return
         self._say(f"{path}: {report.problem or f'{entry.size} bytes were written to it'}")
+        self._foretell()
         if entry.name.endswith(SWAPS_SUFFIX):
             self._replace_swaps(entry)
             return
@@ -323,15 +384,21 @@ class LogCheck:
         data = disk.read_file(path) if disk.exists(path) else b""
         if not data and not self._options.force:
             raise LogCheckError(f"{path}: put it back if you can. --fix --force drops all its keys.")
-        with suppress(FileNotFoundError, FormatError):
-            keys = KeyList(disk.read_file(path + names.KEY_LIST), len(data) if entry.size < 0 else entry.size)
-            return without_damaged_values(data, keys, entry.sequence)
+        if (repair := self._repair_by_key_list(entry, data)) is not None:
+            return repair
         if not self._options.force:
             raise LogCheckError(f"{path}: its key list is lost too. --fix --force drops all keys near the damage.")
         self._say(f"{path}: keys whose names cannot be read are lost too, or have an earlier value again")
         with suppress(FormatError):
             return without_damaged_blocks(data)
         return b"", b"", 0, []
+
+    def _repair_by_key_list(self, entry: ManifestEntry, data: bytes) -> Repair | None:
+        with suppress(FileNotFoundError, FormatError):
+            listed = self._disk.read_file(self._path(entry) + names.KEY_LIST)
+            keys = KeyList(listed, len(data) if entry.size < 0 else entry.size)
+            return without_damaged_values(data, keys, entry.sequence)
+        return None
 
     def _replace_segment(self, entry: ManifestEntry, repair: Repair) -> None:
         """The new text gets a new name: other folders may have links to the file and its key list."""
@@ -371,10 +438,12 @@ class LogCheck:
         options, entries = self._options, self._manifest.files()
         entry, is_last = entries[place], place == len(entries) - 1
         path = self._path(entry)
-        if place > 0 and options.fix and options.force and not self._disk.exists(path):
-            self._say(f"{path}: it does not exist")
-            self._end_after(place - 1)
-            return
+        if place > 0 and not self._disk.exists(path):
+            self._foretell()
+            if options.fix and options.force:
+                self._say(f"{path}: it does not exist")
+                self._end_after(place - 1)
+                return
         report = check_aof(path, disk=self._disk)
         is_renewed = options.renew or (options.fix and report.fault == aof.EDITED)
         if is_renewed and report.fault in (aof.EDITED, aof.WRONG_CHECKSUM):
@@ -408,6 +477,7 @@ class LogCheck:
             raise LogCheckError(f"{report.path}: not cut, since nothing would be left.{advice}")
         if place == 0 and later and not is_torn:
             raise LogCheckError(f"{report.path}: not cut, since the log needs its whole base. Restore a backup.")
+        self._foretell()
         if not options.fix or not (is_torn or options.force):
             raise LogCheckError(
                 "--fix cuts a torn end and accepts removed commands, --renew-checksums accepts any edit, and "

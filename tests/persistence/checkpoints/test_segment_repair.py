@@ -1,6 +1,7 @@
 """miniredis-check-aof drops the damaged keys of a segment, and nothing else."""
 
 import os
+import re
 
 import pytest
 
@@ -96,3 +97,59 @@ def test_a_new_manifest_without_the_latest_commands_needs_force(begin, segment):
         path.unlink()
     assert [check(segment, *words)[0] for words in (["--fix"], ["--fix", "--force"])] == [1, 0]
     assert begin().client().run("EXISTS b tail") == b":1\r\n"
+
+
+def foretold(segment):
+    status, text = check(segment)
+    assert status == 1
+    return [int(each) for each in re.search(r"A repair keeps (\d+) keys, and (\d+) later commands", text).groups()]
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("since", ["checkpoint", "merge", "rewrite"])
+def test_an_older_manifest_is_replaced_by_one_for_the_newest_files(begin, tmp_path, monkeypatch, since):
+    server = begin(aof_checkpoints="no" if since == "rewrite" else "yes")
+    manifest = tmp_path / "data/appendonlydir/appendonly.aof.manifest"
+    for line in ("MSET a old b old c old", "SET a new"):
+        server.client().run(line)
+        server.checkpoint()
+        server.wait_for_child()
+    older = manifest.read_bytes()
+    server.client().run("SET d new")
+    if since == "merge":
+        choices = iter([slice(1)])
+        choose = "miniredis.persistence.checkpoints.checkpoints.merging.choose"
+        monkeypatch.setattr(choose, lambda backing, *_: backing.segments[next(choices, slice(0))])
+        server.poll()
+    else:
+        server.client().run("BGREWRITEAOF")
+        server.poll_and_wait()
+    server.client().run("INCR n")
+    expected = server.digest()
+    server.persistence.stop(False)
+    manifest.write_bytes(older)
+    with pytest.raises(LoadError, match="is older than the files .* --fix [^-]"):
+        begin("copy")
+    assert foretold(manifest) == ([3, 2] if since == "merge" else [4, 1]) and manifest.read_bytes() == older
+    assert check(manifest, "--fix")[0] == 0
+    assert begin().digest() == expected
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("loss", ["value", "segment", "base and segment", "tail"])
+def test_a_repair_keeps_as_many_keys_as_it_has_said(begin, segment, loss):
+    if loss == "value":
+        segment.write_bytes(segment.read_bytes().replace(b"precious", b"precioux"))
+    for pattern in (
+        [segment.name + "*"] * ("segment" in loss) + ["*.rdb"] * ("base" in loss) + ["*.incr.aof"] * (loss == "tail")
+    ):
+        for path in segment.parent.glob(pattern):
+            path.unlink()
+    if loss == "base and segment":
+        with pytest.raises(LoadError, match="Further files are missing") as refusal:
+            begin("copy")
+        assert "keeps all keys" not in str(refusal.value)
+    keys, commands = foretold(segment)
+    status, text = check(segment, "--fix", "--force")
+    assert status == 0 and text.index(f"keeps {keys} keys") < text.index("kept in")
+    assert begin().client().run("DBSIZE") == b":%d\r\n" % (keys + commands)
