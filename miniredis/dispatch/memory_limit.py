@@ -77,7 +77,7 @@ class RoomPolicy:
         raise NotImplementedError
 
     def fit_values(self) -> int:
-        """Give the values in memory what the rest leaves of maxmemory, and return `excess`."""
+        """Give the values in memory what the rest leaves of maxmemory, and return `excess` if that is positive."""
         raise NotImplementedError
 
     def memory_excess(self) -> int:

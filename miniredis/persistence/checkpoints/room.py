@@ -127,6 +127,12 @@ class Room(RoomPolicy):
         return policy.excess(self.measure())
 
     def fit_values(self) -> int:
+        """This runs before each command, so it makes no new record where that cannot show an excess."""
+        maxmemory = self._engine.memory_limit.limit
+        if maxmemory == 0 and policy.excess(self.update_if_changed()) <= 0:
+            return 0
+        if maxmemory > 0 and not self.is_limited() and self._engine.memory.counted() <= maxmemory:
+            return 0
         return policy.excess(self.update())
 
     def unfit_key(self) -> Candidate | None:
