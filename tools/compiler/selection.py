@@ -58,7 +58,7 @@ INTERPRETED = """
     modules.bloom.first_release modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
     commands.lists.list_moves commands.sorted_sets.sorted_set_moves scripting.structs modules.search.analysis.metaphone
-    modules.search.index.defrag_roots
+    modules.search.index.defrag_roots keyspace.segments.recoding
 """.split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 #: All functions of these modules are hot: the profile lacks the replica, cluster, restart, slow reader or plain text
 #: that they need.

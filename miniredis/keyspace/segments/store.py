@@ -8,12 +8,13 @@ from random import Random
 from typing import Final, cast
 
 from miniredis.datatypes.paging.queues import Queue
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table
 from miniredis.formats.codecs.long_pending import PagingLoader
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.eviction import Candidate
 from miniredis.keyspace.keyspace import Keyspace
-from miniredis.keyspace.segments.account import Account
+from miniredis.keyspace.segments.account import Account, resident_bytes
 from miniredis.keyspace.segments.backing import Backings, TableBacking
 from miniredis.keyspace.segments.key_list import KeyList
 from miniredis.keyspace.segments.largest import LargestValue
@@ -45,6 +46,14 @@ UNLIMITED_CACHE_BYTES: Final = 16 << 20
 
 def backing_of(database: Database) -> TableBacking | None:
     return cast("TableBacking | None", database.table.backing)
+
+
+def _may_get_blocks(partial: Queue) -> bool:
+    """Whether a list or a stream that is being loaded may get further blocks.
+
+    The groups of a stream follow its blocks, so a stream with groups gets no more.
+    """
+    return not partial.groups if isinstance(partial, StreamValue) else partial.encoding() != b"listpack"
 
 
 class SegmentStore(Backings):
@@ -167,7 +176,18 @@ class SegmentStore(Backings):
         seal(value, key, self.cache, self.paged_bytes, min(self.limit // PAGE_PART, MAX_PAGE_BYTES))
         self.keyspace.has_pages = True
 
-    def pending_loader(self, key: bytes) -> PagingLoader:
+    def note_loaded(self, keyspace: Keyspace, key: bytes, partial: object, most_bytes: int) -> bool:
+        """A load has read more of a value.  Returns whether its keyspace is above `most_bytes` and needs a spill."""
+        if isinstance(partial, StreamValue):
+            partial.load_pending_with(lambda: self._pending_loader(key))
+        size = partial.memory() if isinstance(partial, Queue) and _may_get_blocks(partial) else 0
+        if resident_bytes(keyspace) + size + self.cache.unwritten_bytes <= most_bytes:
+            return False
+        if isinstance(partial, Queue) and size >= self.paged_bytes:
+            self.seal(partial, key)
+        return True
+
+    def _pending_loader(self, key: bytes) -> PagingLoader:
         self.keyspace.has_pages = True
         return PagingLoader(self.cache, key)
 

@@ -63,8 +63,6 @@ from itertools import chain
 from typing import Final
 
 from miniredis.data_folder import names
-from miniredis.datatypes.paging.queues import Queue
-from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table, UnreadableValue
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import forkless_snapshots
@@ -74,10 +72,10 @@ from miniredis.formats.manifest import SWAPS_SUFFIX, ManifestEntry
 from miniredis.formats.rdb_versions import FORMS, VALKEY_RDB_VERSION
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments import folding, merging, uses
-from miniredis.keyspace.segments.account import resident_bytes
 from miniredis.keyspace.segments.checkpoint_form import CheckpointForm
 from miniredis.keyspace.segments.output import Output, segment_bytes
 from miniredis.keyspace.segments.pages.paged_form import PagedForm
+from miniredis.keyspace.segments.recoding import mark_outdated
 from miniredis.keyspace.segments.segment import Segment
 from miniredis.keyspace.segments.segment_set import SegmentSet
 from miniredis.keyspace.segments.store import PAGED_BYTES, SegmentStore
@@ -87,7 +85,6 @@ from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.checkpoints.damage import Damage
 from miniredis.persistence.checkpoints.figures import Upkeep
 from miniredis.persistence.checkpoints.gate import DiskGate
-from miniredis.persistence.checkpoints.recoding import mark_outdated
 from miniredis.persistence.checkpoints.refusals import SegmentRefusals
 from miniredis.persistence.checkpoints.reserve import Reserve
 from miniredis.persistence.checkpoints.room import Room
@@ -118,14 +115,6 @@ REWRITTEN_VALUES: Final = ProblemKind(
 
 #: The steps of a merge, which return the segments for the next manifest.
 Merge = Generator[object, None, list[ManifestEntry]]
-
-
-def _may_get_blocks(partial: Queue) -> bool:
-    """Whether a list or a stream that is being loaded may get further blocks.
-
-    The groups of a stream follow its blocks, so a stream with groups gets no more.
-    """
-    return not partial.groups if isinstance(partial, StreamValue) else partial.encoding() != b"listpack"
 
 
 class Checkpoints:
@@ -417,13 +406,7 @@ class Checkpoints:
 
         It gets only half, because it may be in memory beside the keyspace that it will replace.
         """
-        if isinstance(partial, StreamValue):
-            partial.load_pending_with(lambda: self.store.pending_loader(key))
-        size = partial.memory() if isinstance(partial, Queue) and _may_get_blocks(partial) else 0
-        unwritten = self.store.cache.unwritten_bytes
-        if resident_bytes(keyspace) + size + unwritten > max(self.room.hot_memory // 2, policy.MIN_DATA_BYTES):
-            if isinstance(partial, Queue) and size >= self.store.paged_bytes:
-                self.store.seal(partial, key)
+        if self.store.note_loaded(keyspace, key, partial, max(self.room.hot_memory // 2, policy.MIN_DATA_BYTES)):
             self.spill(keyspace)
 
     def spill(self, keyspace: Keyspace) -> None:
