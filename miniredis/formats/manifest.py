@@ -129,8 +129,8 @@ def _put(entry: ManifestEntry, lines: list[bytes], with_size: bool) -> None:
         lines.append(b"#SIZE:%d\n" % entry.size)
 
 
-def guess_manifest(prefix: bytes, files: list[bytes]) -> Manifest | None:
-    """The manifest for the files with these names; None unless they are one base and at most one increment."""
+def guess_manifest(prefix: bytes, files: list[bytes], most_increments: int = 1) -> Manifest | None:
+    """The manifest for the files with these names; None unless they have one base, and not too many increments."""
     pattern = re.compile(re.escape(prefix) + rb"\.([1-9][0-9]{0,17})\.(base\.rdb|base\.aof|incr\.aof)")
     manifest = Manifest()
     for name in files:
@@ -148,7 +148,8 @@ def guess_manifest(prefix: bytes, files: list[bytes]) -> Manifest | None:
     manifest.segments.sort(key=lambda entry: (entry.name.endswith(SWAPS_SUFFIX), entry.sequence))
     if len(manifest.segments) > 1:  # merges add segments before the swaps
         manifest.segments[-1].sequence = max(manifest.segments[-1].sequence, manifest.segments[-2].sequence + 1)
-    return manifest if manifest.base is not None and len(manifest.increments) <= 1 else None
+    manifest.increments.sort(key=lambda entry: entry.sequence)
+    return manifest if manifest.base is not None and len(manifest.increments) <= most_increments else None
 
 
 def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manifest | None:
@@ -156,7 +157,7 @@ def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manif
     if {entry.name for entry in listed.files()} <= set(files):
         return None
     # A key list tells that its segment was there: a merge deletes both.
-    found = guess_manifest(prefix, sorted({name.removesuffix(names.KEY_LIST.encode()) for name in files}))
+    found = guess_manifest(prefix, sorted({name.removesuffix(names.KEY_LIST.encode()) for name in files}), len(files))
     if found is None or found.base is None or listed.base is None or found.base.sequence < listed.base.sequence:
         return None
     if found.base.sequence > listed.base.sequence:
@@ -164,6 +165,7 @@ def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manif
     last = max([entry.sequence for entry in listed.segments if entry.name.endswith(SEGMENT_SUFFIX)], default=0)
     is_merged = any(entry.name.endswith(SEGMENT_SUFFIX) and entry.sequence > last for entry in found.segments)
     has_same_tail = [entry.name for entry in found.increments] == [entry.name for entry in listed.increments]
+    has_same_tail = has_same_tail and len(found.increments) == 1  # else a checkpoint may have written these segments
     return found if is_merged and has_same_tail and {entry.name for entry in found.files()} <= set(files) else None
 
 

@@ -357,10 +357,10 @@ class AofFiles:
             if self.disk.size(path) >= entry.size:
                 return
         manifest, present = self.manifest_path(), [os.fsencode(name) for name in self._names()]
-        if newer_manifest(self.manifest, self.prefix(), present) is not None:
+        if (newer := newer_manifest(self.manifest, self.prefix(), present)) is not None:
             problem = f"{manifest} is older than the files beside it, which have replaced some that it lists"
             raise LoadError(
-                remedies.explained(problem, remedies.fix(manifest, "writes a manifest for the newer files"))
+                remedies.explained(problem, remedies.newer_files(manifest, len(newer.increments)))
             )
         remedy = remedies.without_log(manifest) if entry is self.manifest.files()[0] else remedies.cut(manifest)
         if entry is self.manifest.base and self.manifest.segments:

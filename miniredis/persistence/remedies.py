@@ -11,6 +11,8 @@ from typing import Final
 
 CHECK_AOF: Final = "miniredis-check-aof"
 IN_BASE: Final = "the functions, the definitions of indexes and other data outside keys"
+#: Only the lost manifest knew which files the interrupted work had completed.
+INTERRUPTED: Final = "A rewrite or checkpoint was interrupted there, so some of the latest commands may be applied twice"
 _PLAIN: Final = re.compile(r"[\w/\\:.@+=,-]+")
 
 
@@ -35,6 +37,12 @@ def drop_keys(manifest: str) -> str:
 def drop_files(manifest: str) -> str:
     effect = "drops what they had. Without these options it only says how many keys that keeps"
     return f"Further files are missing too. {_command('--fix --force', manifest)} {effect}"
+
+
+def newer_files(manifest: str, increments: int) -> str:
+    if increments <= 1:
+        return fix(manifest, "writes a manifest for the newer files")
+    return f"{_command('--fix --force', manifest)} writes a manifest for the newer files. {INTERRUPTED}"
 
 
 def empty_base(manifest: str) -> str:

@@ -49,7 +49,7 @@ from miniredis.persistence.checks.segment_repair import (
 )
 from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.loading import MAGICS
-from miniredis.persistence.remedies import IN_BASE
+from miniredis.persistence.remedies import IN_BASE, INTERRUPTED
 from miniredis.resp.quoting import quote
 
 USAGE = (
@@ -267,6 +267,8 @@ class LogCheck:
             raise LogCheckError(f"{path}: not replaced, since the folder has not just one base and its increment")
         if guessed.segments and not guessed.increments and not options.force:
             raise LogCheckError(f"{path}: the *.incr.aof with the latest writes is lost too. --force accepts that")
+        if len(guessed.increments) > 1 and not options.force:
+            raise LogCheckError(f"{path}: not replaced. {INTERRUPTED}. --force accepts that")
         self._write_manifest()
 
     def _write_manifest(self) -> None:

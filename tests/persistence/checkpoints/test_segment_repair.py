@@ -153,3 +153,20 @@ def test_a_repair_keeps_as_many_keys_as_it_has_said(begin, segment, loss):
     status, text = check(segment, "--fix", "--force")
     assert status == 0 and text.index(f"keeps {keys} keys") < text.index("kept in")
     assert begin().client().run("DBSIZE") == b":%d\r\n" % (keys + commands)
+
+
+@pytest.mark.medium
+def test_an_older_manifest_beside_an_interrupted_checkpoint_needs_force(begin, segment):
+    older = (manifest := segment.parent / "appendonly.aof.manifest").read_bytes()
+    (server := begin()).checkpoint()
+    server.stepwise().client().run("INCR n")
+    server.persistence.rewriter.begin()
+    server.persistence.rewriter.settle()
+    server.client().run("INCR n")
+    expected = server.digest()
+    server.persistence.stop(False)
+    manifest.write_bytes(older)
+    with pytest.raises(LoadError, match="--fix --force .* newer files.* may be applied twice"):
+        begin("copy")
+    assert [check(segment, *words)[0] for words in (["--fix"], ["--fix", "--force"], [])] == [1, 0, 0]
+    assert begin().digest() == expected
