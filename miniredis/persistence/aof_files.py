@@ -359,9 +359,7 @@ class AofFiles:
         manifest, present = self.manifest_path(), [os.fsencode(name) for name in self._names()]
         if (newer := newer_manifest(self.manifest, self.prefix(), present)) is not None:
             problem = f"{manifest} is older than the files beside it, which have replaced some that it lists"
-            raise LoadError(
-                remedies.explained(problem, remedies.newer_files(manifest, len(newer.increments)))
-            )
+            raise LoadError(remedies.explained(problem, remedies.newer_files(manifest, len(newer.increments))))
         remedy = remedies.without_log(manifest) if entry is self.manifest.files()[0] else remedies.cut(manifest)
         if entry is self.manifest.base and self.manifest.segments:
             remedy = remedies.empty_base(manifest)

@@ -138,5 +138,5 @@ def checkpoint_fields(persistence: Persistence) -> Fields:
         ("disk_written_bytes", files.written_bytes),
         ("disk_delayed_reads", checkpoints.gate.fetches),
         ("disk_delayed_writes", checkpoints.gate.delayed_writes),
-        ("disk_full", int(checkpoints.room.reserve.is_spent)),
+        ("disk_full", int(now.is_reserve_spent)),
     ]

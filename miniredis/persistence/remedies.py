@@ -12,7 +12,9 @@ from typing import Final
 CHECK_AOF: Final = "miniredis-check-aof"
 IN_BASE: Final = "the functions, the definitions of indexes and other data outside keys"
 #: Only the lost manifest knew which files the interrupted work had completed.
-INTERRUPTED: Final = "A rewrite or checkpoint was interrupted there, so some of the latest commands may be applied twice"
+INTERRUPTED: Final = (
+    "A rewrite or checkpoint was interrupted there, so some of the latest commands may be applied twice"
+)
 _PLAIN: Final = re.compile(r"[\w/\\:.@+=,-]+")
 
 

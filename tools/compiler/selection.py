@@ -22,7 +22,7 @@ COMPILED = """
     server.*_loop server.addresses server.output_queue server.tls_socket
     persistence.aof_log persistence.checkpoints.gate persistence.checkpoints.room persistence.checkpoints.segment_files
     persistence.checkpoints.patches persistence.checkpoints.refusals persistence.checkpoints.figures
-    persistence.checkpoints.policy
+    persistence.checkpoints.policy persistence.checkpoints.free_space
     replication.backlog replication.replica replication.stream cluster.migration.slot_stream
     modules.by_release modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
@@ -64,7 +64,7 @@ INTERPRETED = """
 #: that they need.
 ALL_HOT = """
     dispatch.calls dispatch.guess.* persistence.checkpoints.refusals persistence.checkpoints.figures
-    persistence.checkpoints.policy
+    persistence.checkpoints.policy persistence.checkpoints.free_space
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
     dispatch.postponing.* modules.search.index.scope modules.search.index.waiting_vectors replication.* server.*
     keyspace.segments.* keyspace.snapshot_forms keyspace.view persistence.checkpoints.gate persistence.checkpoints.room

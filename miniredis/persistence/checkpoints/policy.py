@@ -137,7 +137,8 @@ def warm_bytes(now: Figures) -> int:
         return now.hot_memory
     free = now.maxmemory - (now.used - now.movable)
     # The store lets pinned values pass the result by what they take beyond half of it.  That must fit maxmemory too.
-    return max(min(free, 2 * (free - now.pinned), now.hot_memory), _least_hot(now))
+    free = min(free, 2 * (free - now.pinned))
+    return max(min(free, now.hot_memory), _least_hot(now))
 
 
 def room_for_pins(now: Figures) -> int:
@@ -180,11 +181,10 @@ def unsaved_limit(now: Figures) -> int:
 
 
 def pressure(now: Figures) -> int:
-    limit = unsaved_limit(now)
-    if limit == 0:
-        return 0
     # Changes need several times their size on the disk, so they must not make it short.
-    most = now.free // FREE_PART
+    limit, most = unsaved_limit(now), now.free // FREE_PART
+    if limit == 0 or now.unsaved < min(limit, most) // 4:
+        return 0
     urgent = now.unsaved - min(now.in_pages, max(min(max(limit, warm_bytes(now)), most), 0) // 2)
     return max(urgent, 0) // max(min(limit, most) // 4, MIN_UNSAVED_BYTES // 2)
 

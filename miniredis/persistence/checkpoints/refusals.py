@@ -215,7 +215,7 @@ class SegmentRefusals(Refusals):
     def report(self) -> bool:
         engine, room = self._engine, self._room
         error, self._unreported = self._unreported, b""
-        if room.reserve.is_spent:
+        if room.reserve.space.is_spent:
             room.reserve.report()
             return True
         if engine.admission.gates & GATE_LOADING:

@@ -20,6 +20,7 @@ from miniredis.data_folder.disk import InThread
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.memory_limit import DATA_LIMIT_ON_DISK
 from miniredis.persistence.aof_files import AofFiles
+from miniredis.persistence.checkpoints.free_space import UNKNOWN_BYTES, FreeSpace
 from miniredis.persistence.file_step import FileStep
 
 #: The least size of the reserve: enough for the log of some deletions, and for a checkpoint without keys.
@@ -34,8 +35,6 @@ MARGIN_BYTES: Final = 1 << 20
 RETRY_MS: Final = 1000
 #: The least time between two reads of the free space of a roomy disk.
 LOOK_MS: Final = 1000
-#: The value of `room_bytes` while the free space is unknown.
-UNKNOWN_BYTES: Final = 1 << 60
 
 
 def is_full_disk(problem: Exception | None) -> bool:
@@ -59,10 +58,7 @@ class Reserve:
         self._full_size = 0
         self._retry_ms = 0
         self.is_disk_short = False
-        #: Whether the reserve was given up: then commands that add data are refused.
-        self.is_spent = False
-        #: The free space plus the reserve file, minus the requests that were admitted since the space was read.
-        self.room_bytes = UNKNOWN_BYTES
+        self.space = FreeSpace()
         self._is_looking = False
         self._look_ms = 0
         self._dirty = -1
@@ -77,7 +73,7 @@ class Reserve:
         if self._step is not None or is_enough:
             return
         disk, path, size = self._files.disk, self._path(), needed * 5 // 4
-        left, self._full_size = MARGIN_BYTES if self.is_spent else LOG_ROOM_BYTES, size
+        left, self._full_size = MARGIN_BYTES if self.space.is_spent else LOG_ROOM_BYTES, size
 
         def work() -> None:
             growth = size - (disk.size(path) if disk.exists(path) else 0)
@@ -109,7 +105,7 @@ class Reserve:
 
         A small piece needs to leave less room to the log, because it may have the deletions that free the disk.
         """
-        if self.is_spent or self.room_bytes < ROOMY_BYTES:
+        if self.space.is_spent or self.space.size < ROOMY_BYTES:
             self._demand_free(path, size + min(size, LOG_ROOM_BYTES))
 
     def before_snapshot_write(self, path: str, size: int) -> None:
@@ -117,8 +113,8 @@ class Reserve:
 
         A snapshot frees nothing, so it gets none of the room of a spent reserve.
         """
-        if self.is_spent or self._size > 0:
-            self._demand_free(path, size + MARGIN_BYTES + (self._full_size if self.is_spent else 0))
+        if self.space.is_spent or self._size > 0:
+            self._demand_free(path, size + MARGIN_BYTES + (self._full_size if self.space.is_spent else 0))
 
     def look_at_disk(self) -> None:
         """Update `is_disk_short` in the background."""
@@ -130,12 +126,12 @@ class Reserve:
         self._in_thread(work, lambda problem: None)
 
     def watch_disk(self, is_near: bool) -> None:
-        """Update `room_bytes` in the background.  `is_near` says that little room is left, so each change matters."""
+        """Update `space` in the background.  `is_near` says that little room is left, so each change matters."""
         now_ms, dirty = self._engine.keyspace.clock.steady_ms, self._engine.effects.dirty
         if self._is_looking or not (is_near or (dirty != self._dirty and now_ms - self._look_ms >= LOOK_MS)):
             return
         self._is_looking, self._look_ms, self._dirty = True, now_ms, dirty
-        disk, folder, path, before = self._files.disk, self._files.folder(), self._path(), self.room_bytes
+        disk, folder, path, before = self._files.disk, self._files.folder(), self._path(), self.space.size
         found: list[int] = []
 
         def work() -> None:
@@ -144,22 +140,18 @@ class Reserve:
         def follow(problem: OSError | None) -> None:
             self._is_looking = False
             # If the system cannot tell, only a failed write shows that the disk is full.
-            self.room_bytes = found[0] - (before - self.room_bytes) if found else UNKNOWN_BYTES
+            self.space.size = found[0] - (before - self.space.size) if found else UNKNOWN_BYTES
 
         self._in_thread(work, follow)
 
-    def take(self, size: int) -> None:
-        """Count bytes as written until the free space is read again."""
-        self.room_bytes -= size
-
     def room_for_merge(self) -> int:
         """The bytes that a merge may copy without needing the reserve.  A merge takes one segment in any case."""
-        return 0 if self.is_spent else max(self.room_bytes - self._size, 0) // 2
+        return 0 if self.space.is_spent else max(self.space.size - self._size, 0) // 2
 
     def spend(self) -> bool:
         """Give up the reserve because the disk is full.  Returns whether that may have freed any room."""
         had_room = self.release()
-        self.is_spent = True
+        self.space.is_spent = True
         self.report()
         return had_room
 
@@ -168,7 +160,7 @@ class Reserve:
         self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause + history_note(self._engine.config))
 
     def note_room(self) -> None:
-        self.is_spent = False
+        self.space.is_spent = False
 
     def leave_for_start(self) -> None:
         """Leave a small reserve file, because the disk may fill while no server runs.

@@ -14,6 +14,7 @@ from miniredis.keyspace.eviction import Candidate
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.checkpoints.figures import Figures, Upkeep
+from miniredis.persistence.checkpoints.free_space import FreeSpace
 from miniredis.persistence.checkpoints.reserve import ROOMY_BYTES, Reserve, is_full_disk
 
 #: The approximate bytes that one step of the background job cools.
@@ -31,6 +32,7 @@ class Room(RoomPolicy):
         self._engine = engine
         self._store = store
         self.reserve = reserve
+        self._space: FreeSpace = reserve.space
         self._cooling = engine.scheduler.job("cooling values")
         self.hot_memory: int = 0
         self.maxdisk: int = 0
@@ -72,7 +74,7 @@ class Room(RoomPolicy):
 
     def measure(self) -> Figures:
         """Do not call this within a command that holds values."""
-        engine, account, reserve = self._engine, self._store.account, self.reserve
+        engine, account = self._engine, self._store.account
         maxmemory = engine.memory_limit.limit
         self._store.measure()
         on_disk = account.on_disk()
@@ -97,10 +99,10 @@ class Room(RoomPolicy):
             growth=account.growth(),
             placed=engine.keyspace.statistics.placed_page_bytes - self._placed_in_heads,
             doubt=account.doubt,
-            free=reserve.room_bytes,
+            free=self._space.size,
             log=self._log_bytes,
             logged=self._logged_bytes,
-            is_reserve_spent=reserve.is_spent,
+            is_reserve_spent=self._space.is_spent,
             is_stuck=self.takes_no_data(),
             upkeep=self._upkeep,
         )
@@ -112,7 +114,7 @@ class Room(RoomPolicy):
         return now
 
     def update_if_changed(self) -> Figures:
-        is_current = self._updated_at == self._engine.effects.dirty and self.figures.free == self.reserve.room_bytes
+        is_current = self._updated_at == self._engine.effects.dirty and self.figures.free == self._space.size
         return self.figures if is_current else self.update()
 
     # -- eviction
@@ -186,9 +188,9 @@ class Room(RoomPolicy):
 
     def count_request(self, size: int) -> None:
         """Subtract a request that will be logged from the free disk space."""
-        self.reserve.take(size)
+        self._space.take(size)
         self._log_bytes += size
-        if self.reserve.room_bytes < 4 * ROOMY_BYTES and policy.is_disk_tight(self.figures):
+        if self._space.size < 4 * ROOMY_BYTES and policy.is_disk_tight(self.figures):
             self._logged_bytes += size
 
     def note_new_tail(self) -> None:
@@ -215,11 +217,11 @@ class Room(RoomPolicy):
         elif upkeep.is_closing:
             reserve.release()
         else:
-            if not reserve.is_spent or not (is_busy or self._needs_reserve):
+            if not self._space.is_spent or not (is_busy or self._needs_reserve):
                 reserve.keep(policy.reserve_file_bytes(now, reserve.is_disk_short))
             if self.is_limited():
                 reserve.watch_disk(is_near=policy.disk_shortage(now) > -ROOMY_BYTES)
-        self._note_disk(reserve.is_spent, failure if policy.is_failure_lasting(now) else "")
+        self._note_disk(self._space.is_spent, failure if policy.is_failure_lasting(now) else "")
         self.update()
 
     def takes_no_data(self) -> bool:
