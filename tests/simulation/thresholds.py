@@ -70,7 +70,7 @@ dispatch.postponing.read_budget MIN_WOKEN=2
 dispatch.replying MANY_CHUNKS=2
 scripting.sandbox SMALL_BYTES=64 MAX_PASSED=2
 persistence.aof_log COVER_BYTES=256
-persistence.checkpoints.checkpoints CLOSING_TAIL_BYTES=512 SHORT_TAIL_BYTES=2048
+persistence.checkpoints.policy CLOSING_TAIL_BYTES=512 SHORT_TAIL_BYTES=2048
 persistence.checkpoints.segment_files PIECE_BYTES=512 QUICK_READS=2
 persistence.checkpoints.small_keys STEP_KEYS=2
 persistence.forkless_writer PIECE_BYTES=512
@@ -121,13 +121,14 @@ EXCUSED = {
         *_DIVISOR *_PRESSURE *.MAX_PASSES *.MAX_RESTARTS *.MAX_CATCH_UPS *.TWIN_ERRORS *.FUTILE_LOOKS *.OUTWEIGHS
         *.WHOLE_RESERVE *.PAGES_AHEAD *.ROWS_PER_SEARCH *.MIN_PAGES *.MIN_PINNED *._MOVE_COST *.WIDER *.READERS
         *.MAX_CHECKSUMS *.MAX_VISITS_PER_DELETION keyspace.eviction.BATCH keyspace.eviction.DRAWS
-        dispatch.forkless.MAX_LIMIT cluster.migration.slot_senders.SLICES""",
+        *_PERCENT *.AMPLIFICATION *.DESCRIPTORS_AT_ONCE dispatch.forkless.MAX_LIMIT cluster.migration.slot_senders.SLICES""",
     "They are slack of a limit, on which the checks of room.py rest.": """persistence.checkpoints.room.*
         persistence.checkpoints.reserve.* persistence.checkpoints.refusals.* persistence.checkpoints.gate.*
+        persistence.checkpoints.policy.SMALL_BYTES persistence.checkpoints.policy.RESERVING_BYTES
         dispatch.guess.* dispatch.forkless.STALL_BYTES dispatch.clients.session.ALL_CHECKED_UP_TO""",
     "They bound a size that follows a limit, or a constant that shrinks.": """keyspace.segments.output.*
         keyspace.segments.store.MAX_PAGE_BYTES keyspace.segments.pinned.REMEMBERED replication.full_sync.*
-        keyspace.segments.checkpoint_form.PLAIN_BYTES""",
+        keyspace.segments.checkpoint_form.PLAIN_BYTES keyspace.segments.store.PAGED_BYTES""",
     "The profiles of the protocols have the many nodes and histories that pass them.": """cluster.protocol.*
         cluster.ownership.* replication.synchronous.ledger.*""",
     "They concern vectors of many numbers, or graphs of many; tests/datatypes compares both paths.": """

@@ -53,7 +53,7 @@ SLACK_PART: Final = 16
 FREE_PART: Final = 8
 #: A checkpoint *amplifies* if it writes this many times the bytes of the commands that it replaces.
 AMPLIFICATION: Final = 32
-#: Fewer bytes than this are never worth a checkpoint.
+#: The least slack.  Fewer bytes than this force no checkpoint.
 SMALL_BYTES: Final = 1 << 16
 #: The bound for waste, as a percentage of the data.  Under uniform overwrites a record is then copied 0.8 times.  Less
 #: waste would need more copies.
@@ -64,6 +64,11 @@ CLOSED_PERCENT: Final = 4
 MIN_UNSAVED_BYTES: int = 1 << 20
 #: Without a limit, a folder with less data has no segments.  A shorter log is not worth an early checkpoint.
 MIN_DATA_BYTES: int = 1 << 20
+#: The least gain of a checkpoint at the last close, or after the reserve file was spent.  A shorter tail is left for
+#: the next start to replay.
+CLOSING_TAIL_BYTES: Final = 1 << 16
+#: On a tight disk, a checkpoint must free more bytes than this.
+SHORT_TAIL_BYTES: Final = 1 << 18
 #: Without hot-memory and maxdisk, there is a reserve file only if the segments have this size in total.  On a nearly
 #: full disk, the file then has this size too.
 RESERVING_BYTES: Final = 4 << 20
@@ -475,11 +480,11 @@ def is_checkpoint_due(now: Figures) -> bool:
     # value unless the value has pages.
     gain = upkeep.tail + upkeep.flushed + max(upkeep.replaced - now.dirty, 0) + upkeep.freed_pages
     cost = min(upkeep.replaced, now.dirty) + upkeep.rewritten_pages
-    if upkeep.is_closing or now.is_reserve_spent:  # a shorter tail is left for the next start to replay
-        return gain >= max(SMALL_BYTES, cost // 2) or (not upkeep.has_backings and data > MIN_DATA_BYTES)
+    if upkeep.is_closing or now.is_reserve_spent:
+        return gain >= max(CLOSING_TAIL_BYTES, cost // 2) or (not upkeep.has_backings and data > MIN_DATA_BYTES)
     least = max(upkeep.min_log, upkeep.segment_size)
     if is_disk_tight(now):
-        return gain > max(min(least, data // 32), MIN_BYTES, cost // 2)
+        return gain > max(min(least, data // 32), SHORT_TAIL_BYTES, cost // 2)
     if now.maxdisk > 0 or upkeep.is_idle:
         return gain > max(min(least, data // 16), MIN_DATA_BYTES, cost // 2)
     return gain >= max(least, 2 * cost)

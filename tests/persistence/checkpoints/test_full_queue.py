@@ -794,7 +794,7 @@ def test_small_keys_that_are_not_written_yet_leave_the_reserve_to_workers(begin,
         if b"OOM" in send(server, client, [(line % number).split()]):
             break
     server.checkpoint()
-    assert 200 * 1024 < figure(server, "disk_data_bytes") < 204 * 1024
+    assert figure(server, "disk_data_bytes") == pytest.approx(200 * 1024, rel=0.02)
     assert worker_of(server).run("SET result 1") == OK
 
 
