@@ -121,7 +121,8 @@ EXCUSED = {
         *_DIVISOR *_PRESSURE *.MAX_PASSES *.MAX_RESTARTS *.MAX_CATCH_UPS *.TWIN_ERRORS *.FUTILE_LOOKS *.OUTWEIGHS
         *.WHOLE_RESERVE *.PAGES_AHEAD *.ROWS_PER_SEARCH *.MIN_PAGES *.MIN_PINNED *._MOVE_COST *.WIDER *.READERS
         *.MAX_CHECKSUMS *.MAX_VISITS_PER_DELETION keyspace.eviction.BATCH keyspace.eviction.DRAWS
-        *_PERCENT *.AMPLIFICATION *.DESCRIPTORS_AT_ONCE dispatch.forkless.MAX_LIMIT cluster.migration.slot_senders.SLICES""",
+        *_PERCENT *.AMPLIFICATION *.DESCRIPTORS_AT_ONCE
+        dispatch.forkless.MAX_LIMIT cluster.migration.slot_senders.SLICES""",
     "They are slack of a limit, on which the checks of room.py rest.": """persistence.checkpoints.room.*
         persistence.checkpoints.reserve.* persistence.checkpoints.refusals.* persistence.checkpoints.gate.*
         persistence.checkpoints.policy.SMALL_BYTES persistence.checkpoints.policy.RESERVING_BYTES
