@@ -589,15 +589,17 @@ def test_the_patches_of_a_hash_that_compresses_do_not_fill_maxdisk(begin):
     assert b"OOM" not in send(server, client, [[b"HSET", b"h", b"n%d" % n, bytes(100_000)] for n in range(25)])
 
 
-def test_the_patches_of_a_hash_make_room_when_maxdisk_is_lowered(begin):
+def test_the_patches_of_a_hash_do_not_count_when_maxdisk_is_lowered(begin):
     client = (server := begin(hot_memory="50mb")).client()
     for first, end in (0, 60), (60, 80):
         send(server, client, [[b"HSET", b"h", b"%d" % n, bytes(100_000)] for n in range(first, end)])
         server.checkpoint()
-    assert client.run("CONFIG SET maxdisk 1mb") == OK and figure(server, "disk_data_bytes") > MB
+    assert figure(server, "disk_data_bytes") < MB / 5 < MB < figure(server, "disk_waste_bytes")
+    assert client.run("CONFIG SET maxdisk 1mb") == OK
+    assert send(server, client, [[b"SET", b"k", VALUE]]) == OK
     for _ in range(5):
         server.poll(1)
-    assert client.call(b"SET", b"k", VALUE) == OK and figure(server, "disk_data_bytes") < MB / 5
+    assert figure(server, "disk_data_bytes") + figure(server, "disk_waste_bytes") < MB / 5
 
 
 @pytest.mark.parametrize("line", ["RENAME jobs old", "MOVE jobs 1", "COPY jobs old", "SAVE"])
@@ -782,3 +784,30 @@ def test_the_results_of_workers_do_not_fill_the_disk_and_the_reserve_returns(beg
     for _ in range(5):
         server.poll(1)
     assert figure(server, "disk_full") == 0 and reserve.exists()
+
+
+@pytest.mark.parametrize("line", [b"HSET %d n 1", b"SET %0200d 1"], ids=["hashes", "long names"])
+def test_small_keys_that_are_not_written_yet_leave_the_reserve_to_workers(begin, line):
+    name_workers(server := begin(maxdisk="200kb", hot_memory="64mb"))
+    client = server.client()
+    for number in count():
+        if b"OOM" in send(server, client, [(line % number).split()]):
+            break
+    server.checkpoint()
+    assert figure(server, "disk_data_bytes") == pytest.approx(200 * 1024, rel=0.02)
+    assert worker_of(server).run("SET result 1") == OK
+
+
+def test_the_standing_problem_says_when_the_reserve_is_used_up(begin):
+    name_workers(server := begin(maxdisk="400kb", **PLAIN))
+    for client, is_said in (server.client(), False), (worker_of(server), True):
+        fill(server, client)
+        assert listed(server) == ["data_limit"]
+        assert (b"Results that they keep count as data" in run(server, "INFO problems")) == is_said
+
+
+@pytest.mark.parametrize("seconds", ["0", "60"])
+def test_the_standing_problem_of_a_full_disk_names_a_history(begin, seconds):
+    store(server := begin(aof_history_seconds=seconds, **PLAIN), range(2))
+    server.persistence.checkpoints.room.on_write_error(OSError(errno.ENOSPC, "No space left on device"))
+    assert (b"lower aof-history-seconds" in run(server, "INFO problems")) == (seconds == "60")
