@@ -92,6 +92,10 @@ class Watcher:
                     self._alarm.recv(READ_BYTES)
                 if self._is_stopped:
                     return
-                threads.run_unattended(self._on_wake)
+                try:
+                    threads.run_unattended(self._on_wake)
+                except Exception as problem:  # such as that of a test's mock, which the next attempt may not meet
+                    threads.warn_later(f"The server of a database could not be looked after: {problem!r}")
+                    is_readable([self._alarm], BACKOFF_S[-1])
         finally:
             self.close()

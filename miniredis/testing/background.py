@@ -17,7 +17,7 @@ from twisted.internet.defer import maybeDeferred
 from twisted.python.failure import Failure
 
 from miniredis.app.reactor import new_reactor
-from miniredis.testing.real_threads import real_module, real_threads
+from miniredis.testing.real_threads import real_threading, real_threads
 
 #: No call to the reactor takes longer, unless something hangs.
 LONGEST_S: Final = 60.0
@@ -33,8 +33,9 @@ class Background:
     def __init__(self) -> None:
         with real_threads():
             self.reactor = new_reactor()
+        self.reactor._registerAsIOThread = False  # that is the global reactor's title, and it would call `threading`
         self.process_id = os.getpid()
-        self._threading = real_module("threading")
+        self._threading = real_threading()
         started = self._threading.Event()
         self.reactor.callWhenRunning(started.set)
         self.thread = self._threading.Thread(target=self._run, name="miniredis reactor", daemon=True)

@@ -33,6 +33,14 @@ def real_module(name: str) -> Any:
     return _real_modules()[name] if are_threads_patched() else sys.modules.get(name) or __import__(name)
 
 
+def real_threading() -> Any:
+    """The module `threading`, or a copy of it while a test mocks a part.  Debuggers see only the original's threads."""
+    module = real_module("threading")
+    parts = (module.Thread, getattr(module.Thread, "start", None), module.Event, module.Condition)
+    is_whole = all(getattr(part, "__module__", None) == module.__name__ for part in parts)
+    return module if is_whole else real_time.untouched("threading")
+
+
 def _real_modules() -> dict[str, ModuleType]:
     if not _real:
         before = {name: __import__(name) for name in REPLACED}

@@ -51,6 +51,15 @@ with ExitStack() as stack:
     assert not any(each.called for each in mocks)
 store()
 """,
+    "with a mock of the file system": """
+import os
+from unittest import mock
+with miniredis.open("data") as db:
+    with mock.patch("os.fstat", return_value=os.stat("/")):
+        assert db.tcp_url
+    assert db.tcp_url
+store()
+""",
     "after the main thread": """
 import threading
 def work():

@@ -129,6 +129,19 @@ def test_from_url_can_replace_that_of_redis_py():
 
 
 @pytest.mark.medium
+@pytest.mark.parametrize("name", ["threading.Thread", "threading.Thread.start", "threading.Event"])
+def test_the_first_server_may_start_while_threads_are_mocked(tmp_path: Path, name: str):
+    code = (
+        "from miniredis.testing import MiniRedis; from unittest.mock import patch\n"
+        f"with patch('{name}') as mock, MiniRedis() as server:\n"
+        "    assert server.client().incr('n') == 1 and not mock.called\n"
+        "with MiniRedis() as server:\n"
+        "    assert server.client().incr('n') == 1"
+    )
+    run_python("-c", code, folder=tmp_path)
+
+
+@pytest.mark.medium
 def test_the_first_use_may_happen_while_redis_py_is_patched(tmp_path: Path):
     code = (
         "import asyncio, miniredis.testing as fakeredis; from unittest.mock import patch\n"
