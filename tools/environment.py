@@ -13,6 +13,8 @@ from pathlib import Path
 OLDEST = (3, 11)
 #: A file in the environment with its own path.  Its scripts have that path, and fail in a folder that was moved.
 PLACE = "place"
+#: setuptools takes the first for a variable, pip's scripts do not quote the second, and venv refuses the third.
+UNFIT = '$":'
 
 
 def demand_python(target: str) -> None:
@@ -26,6 +28,8 @@ def demand_python(target: str) -> None:
 def make_environment(folder: Path) -> Path:
     """Returns its Python.  One that was moved, is too old, or has lost its Python is replaced."""
     folder = folder.resolve()
+    if unfit := [sign for sign in UNFIT if sign in str(folder)]:
+        sys.exit(f"Python's tools cannot install into a path with {unfit[0]} in it: move {folder.parent}")
     python, place = folder / "bin" / "python", folder / PLACE
     is_moved = place.exists() and place.read_bytes() != bytes(folder)
     probe = f"import sys; sys.exit(sys.version_info < {OLDEST})"
