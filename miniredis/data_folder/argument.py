@@ -106,7 +106,7 @@ class Argument:
     def demand_current(self, directives: Directives, may_be_old: bool) -> None:
         """Raises `ArgumentError` if the files that these directives name lack the folder's latest writes."""
         files = self.files(directives)
-        if self.user and not may_be_old and not files.is_log_on():
+        if self.user and not may_be_old and not files.is_log_current():
             raise ArgumentError(
                 f"{self.name} is in use by {self.user}, whose latest writes may be in no file. "
                 f"Name that server instead: {self.address}"

@@ -74,6 +74,8 @@ class Folder:
         elif not os.path.isdir(self.private):
             self._refuse_data_of_others()
             self._refuse_running_redis()
+        elif self.running_redis() and not self.is_served():
+            self._refuse_running_redis()
         sharing.make_private_folder(self.private, trusts_mount=True)
         read_record(self.read(FORMAT_FILE))
         if not os.path.exists(self.file("server.lock")):  # else an earlier release may have left it
@@ -174,13 +176,6 @@ class Folder:
         if _was_free(self.lock_users(LockMode.EXCLUSIVE)) or not _was_free(self.lock_users(LockMode.SHARED)):
             return False
         return not _was_free(self.lock_users(LockMode.EXCLUSIVE))  # that server may have ended between the two looks
-
-    def is_users_lock(self, descriptor: int) -> bool:
-        """False if the folder was deleted, moved or replaced since it was locked, or the descriptor was closed."""
-        try:
-            return os.path.samestat(os.fstat(descriptor), os.stat(self.file("users.lock")))
-        except OSError:
-            return False
 
     # -- small files
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 from glob import escape, glob
+from typing import Final
 
 from miniredis.data_folder import names
 from miniredis.data_folder.folder import Directives, Folder
@@ -12,6 +13,9 @@ from miniredis.data_folder.log_lock import is_locked
 from miniredis.data_folder.served_names import FileNames
 from miniredis.data_folder.settings import AUX_BYTES
 from miniredis.operating_system.other_processes import has_writer
+from miniredis.real_time import clock
+
+LISTING_S: Final = 0.05
 
 
 class DataFiles:
@@ -50,8 +54,12 @@ class DataFiles:
         return sorted(filter(os.path.isfile, glob(os.path.join(escape(self._folder), *pattern))))
 
     def is_log_on(self) -> bool:
-        """Whether a server is known to write a log here, which then has all its data."""
+        """Whether a server is known to write a log here."""
         return any(map(_is_written, self.manifests())) or bool(has_writer(self.single_log))
+
+    def is_log_current(self) -> bool:
+        """Whether that log has all the server's data.  One that is being turned on again lists only its old files."""
+        return any(map(_is_current, filter(_is_written, self.manifests()))) or bool(has_writer(self.single_log))
 
     def newer_names(self, chosen: Directives) -> dict[str, str]:
         """The directives for files that are newer than all that a start would load, unless `chosen` rules them out."""
@@ -102,6 +110,19 @@ def _is_written(manifest: str) -> bool:
     has_lock = is_locked(manifest.removesuffix(names.MANIFEST) + names.LOCK)
     # A log that was just turned on has no base yet, and lacks the earlier writes.
     return len(increments) < len(_parts(manifest)) and (has_lock or any(map(has_writer, increments)))
+
+
+def _is_current(manifest: str) -> bool:
+    for _ in range(3):  # a rewrite lists its new increment a moment after it has made it
+        with open(manifest, "rb") as file:
+            listed = file.read()
+        increments = [path for path in _parts(manifest) if path.endswith(names.INCREMENT)]
+        newest = max(increments, key=lambda path: (len(path), path), default="")
+        is_listed = os.fsencode(newest.removeprefix(manifest.removesuffix(names.MANIFEST))) in listed
+        if is_listed and has_writer(newest) is not False:
+            return True
+        clock.sleep(LISTING_S)
+    return False
 
 
 def _base_s(manifest: str) -> int:

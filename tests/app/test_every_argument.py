@@ -314,6 +314,25 @@ def test_a_server_does_not_start_on_a_log_that_redis_writes(start, tmp_path, nam
     assert contents(tmp_path / "data") == before
 
 
+def test_no_backup_is_made_of_a_log_that_is_being_turned_on_again(run, start, tmp_path):
+    client = start("miniredis", *LOG)[2]
+    client.config_set("appendonly", "no")
+    fill(client)
+    client.config_set("rdb-key-save-delay", 1_000_000)
+    client.config_set("appendonly", "yes")
+    status, _, errors = run("backup", tmp_path / "data", tmp_path / "copy")
+    client.config_set("appendonly", "no")
+    assert (status, "Name that server instead" in errors, (tmp_path / "copy").exists()) == (1, True, False)
+
+
+def test_a_folder_of_ours_is_not_opened_while_redis_runs_in_it(start, tmp_path):
+    with miniredis.open(tmp_path / "data", appendonly=False) as database:
+        fill(database.client())
+    start("redis8")
+    with pytest.raises(miniredis.OpenError, match="in use by redis-server"):
+        miniredis.open(tmp_path / "data")
+
+
 @pytest.mark.parametrize("early_writes", [0, 5])
 def test_a_close_leaves_the_log_of_a_redis_that_started_later(start, tmp_path, early_writes):
     process, _, client = start("redis8", *LOG)

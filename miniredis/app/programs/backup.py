@@ -110,7 +110,7 @@ def _back_up_folder(source: Argument, directives: Directives, readonly: bool, ta
             if ask_for_backup(folder, target):
                 return
         # A server that is out of reach, as in another container, has data only in memory if it has no log.
-        if folder.is_served() and not files.is_log_on():
+        if folder.is_served() and not files.is_log_current():
             if readonly:
                 raise ValueError(f"the server of {source.name} must save first, which --readonly forbids")
             with miniredis.open(source.path) as database:

@@ -119,7 +119,7 @@ def _connection(options: argparse.Namespace) -> Connection:
     if options.readonly:
         argument.demand_folder("")
         directives = reading_keywords(argument, directives, may_be_old=True)
-        if argument.user and not argument.files(directives).is_log_on():
+        if argument.user and not argument.files(directives).is_log_current():
             _complain(f"This is the last snapshot of {argument.user}. The server itself is {argument.address}")
     elif argument.kind in (Kind.FOREIGN, Kind.NOTHING):
         return FirstWriteConnection(argument, directives, database, options.protocol, is_session=not options.command)
