@@ -527,6 +527,36 @@ def test_every_command_group_is_part_of_the_server() -> None:
     assert [name for name, group in declared.items() if group not in assembled] == []
 
 
+#: A class that uses one of these runs commands, which only the engine can.
+RUNNING = {"execute", "begin_turn", "own_session"}
+
+
+def takes_engine_for_few_parts(node: ast.ClassDef) -> bool:
+    made = [each for each in node.body if isinstance(each, ast.FunctionDef) and each.name == "__init__"]
+    if not any(getattr(each.annotation, "id", "") == "Engine" for init in made for each in init.args.args):
+        return False
+    used = re.findall(r"(?<![\w.])(?:self\._?)?engine\b(?:\.(\w+)|(?=[,)]))", ast.unparse(node))
+    return len(set(used)) <= 3 and "" not in used and RUNNING.isdisjoint(used)  # "" is the engine, passed on
+
+
+@pytest.mark.parametrize(
+    ("body", "is_found"),
+    [
+        ("engine.log(self._engine.time)", True),
+        ("Other(engine)", False),
+        ("engine.a, engine.b, engine.c, engine.d", False),
+    ],
+)
+def test_a_class_that_needs_few_parts_is_found(body: str, is_found: bool) -> None:
+    code = f"class Part:\n def __init__(self, engine: Engine):\n  self._engine = engine\n  {body}"
+    assert takes_engine_for_few_parts(ast.parse(code).body[0]) == is_found
+
+
+def test_no_class_takes_the_engine_for_three_parts_or_fewer() -> None:
+    classes = [(each, node) for each in SOURCES for node in each.tree.body if isinstance(node, ast.ClassDef)]
+    assert [source.at(node.lineno) for source, node in classes if takes_engine_for_few_parts(node)] == []
+
+
 def test_each_exception_name_has_one_type_per_function() -> None:
     """Compiled code gives a variable the type of its first use: a second `except B as problem` would be a TypeError."""
     wrong = []

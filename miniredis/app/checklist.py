@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
-from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.problems import Finding, Problem
+from miniredis.config.config import Config
+from miniredis.dispatch.problems import Finding, Problem, Problems
 from miniredis.replication.health import ReplicationHealth
 from miniredis.replication.logins import Logins, Peer, Purpose
 
@@ -26,8 +26,9 @@ PERIOD_MS: Final = 500
 class Checklist:
     """The check of one server; the parts that the server lacks stay None."""
 
-    def __init__(self, engine: Engine) -> None:
-        self.engine = engine
+    def __init__(self, config: Config, problems: Problems) -> None:
+        self._config = config
+        self._problems = problems
         self.replication: ReplicationHealth | None = None
         self.logins: Logins | None = None
         self.cluster: ClusterHealth | None = None
@@ -74,7 +75,7 @@ class Checklist:
 
     def tick(self) -> None:
         """Called several times a second."""
-        now_ms = self.engine.problems.now_ms()
+        now_ms = self._problems.now_ms()
         if now_ms >= self._next_ms:
             self._next_ms = now_ms + PERIOD_MS
             if self.logins is not None:
@@ -82,7 +83,7 @@ class Checklist:
             self.review()
 
     def review(self) -> None:
-        self.engine.problems.review(self.findings())
+        self._problems.review(self.findings())
         self._end_mended_events()
 
     def _peers(self) -> Iterator[Peer]:
@@ -95,7 +96,7 @@ class Checklist:
 
     def _end_mended_events(self) -> None:
         """An event ends when the operator follows its remedy.  If that was not enough, it is entered again."""
-        problems, config = self.engine.problems, self.engine.config
+        problems, config = self._problems, self._config
         before, self._settings = self._settings, {}
         for problem in [each for each in problems.listed() if each.kind.directives]:
             values = self._settings[problem] = [config.render(name) for name in problem.kind.directives]

@@ -126,7 +126,7 @@ class MiniRedisService(OrderedService):
         self.tls = self.ports.tls
         self.persistence = PersistenceService(engine, reactor, disk or TimedDisk(figures.syncs))
         self.persistence.on_failed = self._failed
-        self.checklist = Checklist(engine)
+        self.checklist = Checklist(engine.config, engine.problems)
         self.replication = self._new_replication()
 
         self.upkeep = self.add_child("upkeep", UpkeepService(engine, reactor, figures))

@@ -82,7 +82,7 @@ class EngineEnvironment(Environment):
         self.on_foreign_changed: list[Callable[[set[int]], None]] = []
         self.notes = Notes(self._notes_received)
         engine.keyspace.values.register_aux(self.notes)
-        self.held = HeldSlots(engine)
+        self.held = HeldSlots(engine.config, engine.time)
         self._role_changes = 0
         #: The epoch in which this process has replaced its primary; 0 if it has not.
         self.promotion_epoch = 0

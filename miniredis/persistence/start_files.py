@@ -48,11 +48,12 @@ from miniredis.data_folder.settings import (
     read_settings,
     word_of,
 )
-from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.environment import EngineLog
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import parse_manifest
 from miniredis.formats.rdb_file import RdbReader
+from miniredis.keyspace.keyspace import Keyspace
 from miniredis.persistence import upgrades
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.loading import LoadedFile, LoadError
@@ -94,8 +95,12 @@ def follow_folder(config: Config, disk: Disk | None = None) -> list[tuple[str, s
 class StartFiles:
     """Selects the files to load, and records what must be done after loading."""
 
-    def __init__(self, engine: Engine, disk: Disk, log_files: AofFiles, snapshots: Snapshots) -> None:
-        self.engine: Engine = engine
+    def __init__(
+        self, config: Config, keyspace: Keyspace, log: EngineLog, disk: Disk, log_files: AofFiles, snapshots: Snapshots
+    ) -> None:
+        self._config = config
+        self._keyspace = keyspace
+        self._log = log
         self.disk: Disk = disk
         self.log_files: AofFiles = log_files
         self.snapshots: Snapshots = snapshots
@@ -110,33 +115,33 @@ class StartFiles:
         if not files or not files[0].is_log or self.is_preloaded or not upgrades.depends_on_release(self.log_files):
             return files
         if self.is_snapshot_current():
-            self.engine.log("notice", f"{self.snapshots.path()} is loaded in place of the log of an earlier release")
-            return [self._snapshot(self.snapshots.path(), becomes_base=self.engine.config.flag("appendonly"))]
+            self._log("notice", f"{self.snapshots.path()} is loaded in place of the log of an earlier release")
+            return [self._snapshot(self.snapshots.path(), becomes_base=self._config.flag("appendonly"))]
         if not (number := upgrades.last_format(self.log_files)):
-            self.engine.log("warning", upgrades.UNKNOWN_RENAMES)
+            self._log("warning", upgrades.UNKNOWN_RENAMES)
         elif number <= upgrades.LAST_WITH_OLD_RENAMES:
-            self.engine.log("warning", upgrades.OLD_RENAMES.format(number))
+            self._log("warning", upgrades.OLD_RENAMES.format(number))
         for file in files:
             file.has_old_renames = 0 < number <= upgrades.LAST_WITH_OLD_RENAMES
         return files
 
     def has_lost_log(self) -> bool:
         """Whether the private files of `miniredis.open` tell of a log that is wanted, but has no manifest any more."""
-        config = self.engine.config
+        config = self._config
         if self.is_preloaded or not config.flag("appendonly") or self.disk.exists(self.log_files.manifest_path()):
             return False
         return self.disk.exists(Folder(config.string("dir"), self.disk).file(SYNCED_NOTE))
 
     def _newest(self) -> list[LoadedFile]:
-        preloaded = self.engine.config.string("preload-file")
+        preloaded = self._config.string("preload-file")
         if preloaded:
             self.is_preloaded = True
-            self.engine.log("warning", f"{preloaded} is loaded, and nothing else, as at every start with preload-file")
+            self._log("warning", f"{preloaded} is loaded, and nothing else, as at every start with preload-file")
             return self._preloaded(*preloaded.partition(":")[::2])
-        wants_log = self.engine.config.flag("appendonly")
+        wants_log = self._config.flag("appendonly")
         path = self.snapshots.path()
-        has_snapshot = bool(self.engine.config.text("dbfilename")) and self.disk.exists(path)
-        if not has_snapshot and not wants_log and not self.engine.config.save_points():
+        has_snapshot = bool(self._config.text("dbfilename")) and self.disk.exists(path)
+        if not has_snapshot and not wants_log and not self._config.save_points():
             self._compare_with_log((b"", b""))
             return []
         if has_snapshot and not wants_log and not self._is_left_behind(path):
@@ -149,16 +154,16 @@ class StartFiles:
                     self.log_files.note_known()
                 if not wants_log:
                     reason = f"{path} is older" if has_snapshot else f"There is no {path}"
-                    self.engine.log("notice", f"{reason}: the append only file is loaded")
+                    self._log("notice", f"{reason}: the append only file is loaded")
             if has_snapshot:
                 self._compare_with_snapshot(path)
             return files
         if not files:
-            self.engine.log("notice", f"{path} becomes the base of the new append only file")
+            self._log("notice", f"{path} becomes the base of the new append only file")
             return [self._snapshot(path, becomes_base=True)]
         kind, state = self._log_state(path)
         if kind in (b"after", b"beside") and self.log_files.on_disk().is_at(state):
-            self.engine.log("notice", f"{path} was written after the append only file, and becomes its new base")
+            self._log("notice", f"{path} was written after the append only file, and becomes its new base")
             self.has_unread_log = kind == b"beside"
             return [self._snapshot(path, becomes_base=True)]
         self._compare_with_snapshot(path)
@@ -169,7 +174,7 @@ class StartFiles:
         if self.is_snapshot_current() or self.log_files.continues_snapshot(path):
             self.snapshots.note_known(path)
             return
-        self.engine.log(
+        self._log(
             "warning",
             f"{path} is not loaded, since the append only file is, and may hold other data. The next snapshot will "
             f"keep it as {self.disk.free_name(path)}. To load it, stop the server, move {self.log_files.folder()} "
@@ -229,7 +234,7 @@ class StartFiles:
         if kind in (b"on", b"after") and is_unchanged and not self.log_files.is_used_by_another():
             self.log_files.note_known()
         elif kind != b"beside" or not is_unchanged:
-            self.engine.log(
+            self._log(
                 "warning",
                 f"{self.log_files.folder()} may hold more than {self.snapshots.path()}. It is not loaded, since "
                 f"appendonly is off, and stays as it is",
@@ -239,7 +244,7 @@ class StartFiles:
         """The kind and state of the log in an RDB file; empty if the file is damaged or from another server."""
         if not self.disk.is_file(path):
             return b"", b""
-        reader = RdbReader(self.engine.keyspace.values, verify=False)
+        reader = RdbReader(self._keyspace.values, verify=False)
         descriptor = self.disk.open_read(path)
         try:
             reader.feed(self.disk.read(descriptor, HEAD_BYTES))

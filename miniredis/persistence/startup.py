@@ -48,7 +48,9 @@ class Startup:
         self.snapshots = live.snapshots
         self.checkpoints = live.checkpoints
         self.history = rewriter.history
-        self.start_files = StartFiles(self.engine, self.disk, self.files, self.snapshots)
+        self.start_files = StartFiles(
+            self.engine.config, self.engine.keyspace, self.engine.log, self.disk, self.files, self.snapshots
+        )
         #: The load while it runs, and after its end.
         self.loading: Loading | None = None
         self.loaded: Loading | None = None

@@ -10,7 +10,8 @@ from functools import partial
 from typing import Final
 
 from miniredis.data_folder.disk import InThread
-from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.environment import EngineLog, TimeSource
+from miniredis.dispatch.scheduler import Scheduler
 from miniredis.keyspace.segments.segment import DiskRead
 from miniredis.persistence.file_step import FileStep
 
@@ -36,13 +37,20 @@ class Task:
     """Runs one generator at a time.  `on_end` gets its exception, or None."""
 
     def __init__(
-        self, engine: Engine, in_thread: InThread, in_log_thread: InThread, on_end: Callable[[Exception | None], None]
+        self,
+        log: EngineLog,
+        scheduler: Scheduler,
+        time: TimeSource,
+        in_thread: InThread,
+        in_log_thread: InThread,
+        on_end: Callable[[Exception | None], None],
     ) -> None:
-        self._engine = engine
+        self._log = log
+        self._time = time
         self._in_thread = in_thread
         self._in_log_thread = in_log_thread
         self._on_end = on_end
-        self._job = engine.scheduler.job("writing segments")
+        self._job = scheduler.job("writing segments")
         #: None between generators, and while a step runs.
         self._steps: Iterator[object] | None = None
         #: What the generator has yielded last.
@@ -96,7 +104,7 @@ class Task:
             if self._step(self._steps) is not None:
                 self._wait()
                 break
-            if self._engine.time.monotonic_ns() >= end_ns:
+            if self._time.monotonic_ns() >= end_ns:
                 return 0.0
         return None
 
@@ -106,7 +114,7 @@ class Task:
             found = next(steps)
         except Exception as end:
             if not isinstance(end, StopIteration | OSError):
-                self._engine.log.defect("writing the append only files failed", end)
+                self._log.defect("writing the append only files failed", end)
             self._on_end(None if isinstance(end, StopIteration) else end)
         else:
             self._steps = steps

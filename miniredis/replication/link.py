@@ -9,6 +9,7 @@ from twisted.internet.protocol import connectionDone
 from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
 
+from miniredis.dispatch.environment import EngineLog
 from miniredis.dispatch.executor import Engine
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection
 from miniredis.server.addresses import address_text
@@ -21,8 +22,8 @@ PENDING_READS: Final = 512
 class TcpLink(OutgoingConnection, OutgoingProtocol):
     """Passes data to the link's user; an exception there closes the link and does not stop the server."""
 
-    def __init__(self, engine: Engine, user: ConnectionUser) -> None:
-        self.engine = engine
+    def __init__(self, log: EngineLog, user: ConnectionUser) -> None:
+        self._log = log
         self.user: ConnectionUser | None = user
         #: Whether `send` may bypass the buffer of the transport: there is no TLS, and nothing was ever left in it.
         self._is_direct = False
@@ -47,7 +48,7 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
         try:
             user.link_received(data)
         except Exception as defect:
-            self.engine.log.defect("replication failed", defect)
+            self._log.defect("replication failed", defect)
             self.close()
             user.link_lost("a defect of this server")
 
@@ -104,7 +105,7 @@ class TcpNetwork(Network):
         self.wrap: Wrap = without_tls
 
     def connect(self, host: str, port: int, user: ConnectionUser, timeout_s: float) -> OutgoingConnection:
-        link = TcpLink(self.engine, user)
+        link = TcpLink(self.engine.log, user)
         link.connect(self.reactor, host, port, timeout_s, self.wrap, self.engine.config.string("bind-source-addr"))
         return link
 

@@ -18,9 +18,11 @@ from typing import Any, Final, Protocol
 from twisted.application.service import Service
 
 from miniredis import REDIS_VERSION, operating_system
+from miniredis.config.config import Config
 from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import ForklessSnapshot, forkless_snapshots
+from miniredis.dispatch.hooks import ScriptHooks
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot import SnapshotWriter
 from miniredis.keyspace.snapshot_forms import RdbForm
@@ -66,20 +68,20 @@ class Writers(Protocol):
 class _Contents:
     """What a snapshot for this request contains."""
 
-    def __init__(self, engine: Engine, request: SnapshotRequest) -> None:
-        self.keyspace = engine.keyspace if request.has_keys else Keyspace(0, engine.keyspace.random)
+    def __init__(self, config: Config, keyspace: Keyspace, scripting: ScriptHooks, request: SnapshotRequest) -> None:
+        self.keyspace = keyspace if request.has_keys else Keyspace(0, keyspace.random)
         # A streamed snapshot is not compressed: over a socket this costs more time than it saves.
-        self.compress = engine.config.flag("rdbcompression") and not request.is_streamed
-        self.checksum = engine.config.flag("rdbchecksum")
+        self.compress = config.flag("rdbcompression") and not request.is_streamed
+        self.checksum = config.flag("rdbchecksum")
         self.aux = [
             (b"redis-ver", REDIS_VERSION.encode()),
             (b"redis-bits", b"64"),
-            (b"ctime", b"%d" % (engine.keyspace.now_ms // 1000)),
+            (b"ctime", b"%d" % (keyspace.now_ms // 1000)),
             (b"used-mem", b"0"),
             *request.aux,
             (b"aof-base", b"0"),
         ]
-        libraries = engine.scripting.functions if request.has_functions else None
+        libraries = scripting.functions if request.has_functions else None
         self.functions = libraries.dump_libraries() if libraries is not None else []
 
 
@@ -111,7 +113,7 @@ class ForkedSource(SnapshotSource):
 
     def write_to(self, descriptor: int, request: SnapshotRequest) -> None:
         """Write the whole snapshot; runs in the child."""
-        contents = _Contents(self.engine, request)
+        contents = _Contents(self.engine.config, self.engine.keyspace, self.engine.scripting, request)
         writer = SnapshotWriter(contents.keyspace, contents.compress, contents.checksum, request.version)
         writer.begin(contents.aux, contents.functions)
         while chunk := writer.step():
@@ -139,7 +141,7 @@ class PolicySource(SnapshotSource):
                     raise
                 reason = f"fork: {problem.strerror}"
         try:
-            each = _Contents(engine, request)
+            each = _Contents(engine.config, engine.keyspace, engine.scripting, request)
             form = RdbForm(each.keyspace, each.aux, each.functions, request.version, each.compress, each.checksum)
             snapshot = forkless_snapshots(engine).begin(form)
         except Exception as defect:  # in a module's code
@@ -298,20 +300,20 @@ def _not_known() -> int:
 
 class FileStorage(Storage):
     def __init__(
-        self, engine: Engine, available_bytes: Callable[[], int] = _not_known, disk: Disk | None = None
+        self, config: Config, available_bytes: Callable[[], int] = _not_known, disk: Disk | None = None
     ) -> None:
-        self.engine = engine
+        self._config = config
         self._disk = disk or Disk()
         self.available_bytes = available_bytes
         self._numbers = itertools.count()
 
     def open(self) -> Store:
         name = f"temp-{os.getpid()}-{next(self._numbers)}.received.rdb"
-        return FileStore(os.path.join(self.engine.config.string("dir"), name))
+        return FileStore(os.path.join(self._config.string("dir"), name))
 
     def _state_path(self) -> str:
         """The port is part of the name, since servers without persistence often share a directory."""
-        config = self.engine.config
+        config = self._config
         return os.path.join(config.string("dir"), f"sync-{config.int('port') or config.int('tls-port')}.state")
 
     def load_state(self) -> bytes:
@@ -320,7 +322,7 @@ class FileStorage(Storage):
         return b""
 
     def adopt_state(self, is_ours: Callable[[bytes], bool]) -> bytes:
-        folder = self.engine.config.string("dir")
+        folder = self._config.string("dir")
         names = [name for name in self._disk.list(folder) if re.fullmatch(r"sync-[0-9]+\.state", name)]
         if len(names) != 1:
             return b""
@@ -365,7 +367,7 @@ class ReplicationService(Service):
         self.source: SnapshotSource = forked if writers is None else PolicySource(forked, writers)
         self.network = TcpNetwork(engine, reactor)
         self.replication = ServerReplication(
-            engine, self.network, self.source, FileStorage(engine, available_bytes, disk)
+            engine, self.network, self.source, FileStorage(engine.config, available_bytes, disk)
         )
         provide_info(self.replication)
         self.node_network = TcpNetwork(engine, reactor)

@@ -10,6 +10,8 @@ from typing import Any, Final
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.call_timer import CallTimer
+from miniredis.keyspace.keyspace import Keyspace
 
 #: Older calls are dropped.
 MAX_CALLS: Final = 100_000
@@ -38,10 +40,10 @@ class Recorder:
     It refers to no object outside the engine, so that a server without users is freed.
     """
 
-    def __init__(self, engine: Engine) -> None:
+    def __init__(self, keyspace: Keyspace, timer: CallTimer) -> None:
         self.noted: deque[Noted] = deque(maxlen=MAX_CALLS)
-        self._clock = engine.keyspace.clock
-        engine.timer.on_call.append(self.note)
+        self._clock = keyspace.clock
+        timer.on_call.append(self.note)
 
     def note(self, session: Session, command: Command, argv: list[bytes]) -> None:
         if session.id != 0:
@@ -54,7 +56,7 @@ class CallLog:
 
     def __init__(self, engine: Engine, in_turn: Callable[[Callable[[], Any]], Any]) -> None:
         self._in_turn = in_turn
-        self._recorder = Recorder(engine)
+        self._recorder = Recorder(engine.keyspace, engine.timer)
 
     def all(self) -> list[Call]:
         noted: list[Noted] = self._in_turn(lambda: list(self._recorder.noted))

@@ -143,7 +143,7 @@ class MemoryNode:
         self.world = EngineEnvironment(self.engine, Random(port), self.connect, self.save)
         self.cluster = Cluster(self.engine, self.world, text, port, 0)
         self.cluster.begin()
-        self.checklist = Checklist(self.engine)
+        self.checklist = Checklist(self.engine.config, self.engine.problems)
         self.checklist.cluster = self.cluster.health
         self.client = self.server.connect()
 

@@ -121,7 +121,7 @@ def test_a_snapshot_fails_without_memory_for_a_child(is_streamed: bool, server: 
 
 
 def test_file_storage_has_no_name_in_the_directory(server: MemoryServer, tmp_path: Path):
-    store = FileStorage(server.engine).open()
+    store = FileStorage(server.engine.config).open()
     assert list(tmp_path.iterdir()) == []
     store.write(b"abc" * 1000)
     store.write(b"d")
@@ -317,7 +317,7 @@ def test_a_replica_follows_its_primary_over_real_sockets(reactor: PollReactor, t
 def test_the_state_of_min_sync_replicas_is_a_file_for_each_port(tmp_path: Path):
     server = MemoryServer()
     server.engine.config.assign("dir", bytes(tmp_path))
-    storage = FileStorage(server.engine)
+    storage = FileStorage(server.engine.config)
     storage.save_state(b"")
     assert storage.load_state() == b""
     storage.save_state(b"group 000001\n")

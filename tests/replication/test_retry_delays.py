@@ -149,8 +149,8 @@ def test_a_replica_with_fewer_databases_stops_at_select(world, primary):
 def test_file_storage_compares_free_memory_with_the_data():
     engine = MemoryServer().engine
     for left, is_short in ((-1, False), (1 << 20, True), (1 << 30, False)):
-        assert FileStorage(engine, lambda left=left: left).is_memory_short() == is_short
-    assert not FileStorage(engine).is_memory_short()
+        assert FileStorage(engine.config, lambda left=left: left).is_memory_short() == is_short
+    assert not FileStorage(engine.config).is_memory_short()
 
 
 def test_a_replica_that_could_not_read_its_disk_tries_again_soon(world, primary):

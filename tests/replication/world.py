@@ -305,7 +305,7 @@ class Node(MemoryServer):
         self.storage = MemoryStorage()
         self.replication = ServerReplication(self.engine, world, self.source, self.storage)
         provide_info(self.replication)
-        self.checklist = Checklist(self.engine)
+        self.checklist = Checklist(self.engine.config, self.engine.problems)
         self.checklist.replication = ReplicationHealth(self.replication)
         self.client = self.connect()
         #: A second client for writes, which CLIENT PAUSE may block.

@@ -82,7 +82,7 @@ class Group:
         self.listen(26379 + number, engine)
         service = SentinelService(engine, wires)
         service.startService()
-        checklist = Checklist(engine)
+        checklist = Checklist(engine.config, engine.problems)
         checklist.sentinel = service.health
         wires.each_tick.append(checklist.tick)
         return service

@@ -111,7 +111,7 @@ def test_the_reasons_that_a_tls_client_cannot_be_told_are_listed(start, monkeypa
     edge.connect()
     edge.turn(4)
     assert set(listed(edge)) == {"maxclients_reached", "tls_clients_refused", "connections_not_accepted"}
-    checklist = Checklist(edge.engine)
+    checklist = Checklist(edge.engine.config, edge.engine.problems)
     checklist.review()
     edge.set(("protected-mode", "no"), ("maxclients", "2"))
     checklist.review()

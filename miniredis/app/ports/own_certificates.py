@@ -11,8 +11,9 @@ from typing import Final
 
 from cryptography import x509
 
-from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.problems import ProblemKind
+from miniredis.config.config import Config
+from miniredis.dispatch.environment import TimeSource
+from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.server.listener import bind_addresses
 from miniredis.server.tls_facts import read_certificates
 from miniredis.server.tls_identity import describe_certificate, hosts_of, is_address, is_for_host
@@ -33,9 +34,10 @@ NEAR_SHARE: Final = 10
 class OwnCertificates:
     """The certificates that were loaded last."""
 
-    def __init__(self, engine: Engine) -> None:
-        self.engine = engine
-        config = engine.config
+    def __init__(self, config: Config, problems: Problems, time: TimeSource) -> None:
+        self._config = config
+        self._problems = problems
+        self._time = time
         self._path = config.string("tls-cert-file")
         authorities = read_certificates(config.string("tls-ca-cert-file"))
         #: The certificates in use and their issuers, by their description.  A bundle may have other, expired ones.
@@ -48,7 +50,7 @@ class OwnCertificates:
                     self._in_use[f"authority of {path}"] = max(issuers, key=lambda each: each.not_valid_after_utc)
 
     def check_expiry(self) -> None:
-        problems, now = self.engine.problems, datetime.fromtimestamp(self.engine.time.wall_ms() / 1000, UTC)
+        problems, now = self._problems, datetime.fromtimestamp(self._time.wall_ms() / 1000, UTC)
         expiring = []
         for subject, certificate in self._in_use.items():
             end = certificate.not_valid_after_utc
@@ -61,17 +63,17 @@ class OwnCertificates:
 
     def check_host(self, announced: str | None) -> None:
         """`announced`: the host at which others connect; empty for its address, None if the others choose the host."""
-        config, certificate = self.engine.config, self._in_use.get(self._path)
+        config, certificate = self._config, self._in_use.get(self._path)
         is_checked = config.flag("tls-check-hostname") and not config.text("tls-expected-peer-name").strip()
         if certificate is None or not is_checked or not (missing := self._missing(certificate, announced)):
-            self.engine.problems.retain(LACKS_HOST)
+            self._problems.retain(LACKS_HOST)
             return
         cause = (
             f"The certificate ({describe_certificate(certificate)}) is not for {missing}, so other servers and "
             "sentinels refuse it, and a failover fails"
         )
-        self.engine.problems.enter(LACKS_HOST, self._path, cause)
-        self.engine.problems.retain(LACKS_HOST, [self._path])
+        self._problems.enter(LACKS_HOST, self._path, cause)
+        self._problems.retain(LACKS_HOST, [self._path])
 
     def _missing(self, certificate: x509.Certificate, announced: str | None) -> str:
         """The host that the certificate certainly lacks; empty if it may do."""
@@ -79,7 +81,7 @@ class OwnCertificates:
             return "" if is_for_host(certificate, announced) else announced
         if announced is None:
             return "" if hosts_of(certificate) else "any host"
-        bound = [host for host, _ in bind_addresses(self.engine.config.words("bind"))]
+        bound = [host for host, _ in bind_addresses(self._config.words("bind"))]
         if bound and all(is_address(host) and host not in ("0.0.0.0", "::") for host in bound):
             return "" if any(is_for_host(certificate, host) for host in bound) else " or ".join(bound)
         return "" if any(map(is_address, hosts_of(certificate))) else "any IP address"

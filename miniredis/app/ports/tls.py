@@ -100,7 +100,7 @@ class ServerTls:
         from miniredis.server.tls_facts import read_facts
 
         self._facts = read_facts(self.config)
-        self._own = OwnCertificates(self.engine)
+        self._own = OwnCertificates(self.engine.config, self.engine.problems, self.engine.time)
         self._next_check_ns = 0
         self.engine.problems.remove(NOT_RELOADED)
 

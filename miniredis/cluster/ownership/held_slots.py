@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import READONLY, WRITE, Command
+from miniredis.config.config import Config
 from miniredis.dispatch.calls import Call, calls_of
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.postponing.queues import PostponedRequest, WaitQueue
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.slots import key_slot
@@ -19,8 +20,9 @@ UNDECIDED: Final = b"TRYAGAIN Slots are being handed over, and the other shard h
 class HeldSlots(Rule):
     """A command on data that names no key, such as a search, may use any slot: it waits too."""
 
-    def __init__(self, engine: Engine) -> None:
-        self.engine = engine
+    def __init__(self, config: Config, time: TimeSource) -> None:
+        self._config = config
+        self._time = time
         self.slots = 0
         self._queue = WaitQueue()
 
@@ -45,8 +47,8 @@ class HeldSlots(Rule):
         return any(self.slots >> key_slot(key) & 1 for key in keys)
 
     def _is_overdue(self, request: PostponedRequest) -> bool:
-        limit_ns = self.engine.config.int("cluster-slot-migration-write-pause-timeout") * 1_000_000
-        return request.queue is self._queue and self.engine.time.monotonic_ns() - request.since_ns >= limit_ns
+        limit_ns = self._config.int("cluster-slot-migration-write-pause-timeout") * 1_000_000
+        return request.queue is self._queue and self._time.monotonic_ns() - request.since_ns >= limit_ns
 
     def tick(self) -> None:
         """Wake the requests that have waited too long, so that they are refused."""

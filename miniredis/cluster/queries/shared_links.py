@@ -19,6 +19,7 @@ from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.shares import COLLECT, SHARE
 from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.parts import Parts
 from miniredis.resp.errors import ReplyError
 
 CONNECTIONS_PER_NODE: Final = 3
@@ -41,8 +42,8 @@ class TimedOut(NotSent):
 class Line:
     """One connection, opened on demand.  `done` of a request gets its reply, or the exception that says why not."""
 
-    def __init__(self, engine: Engine, access: Access) -> None:
-        self._engine = engine
+    def __init__(self, parts: Parts, access: Access) -> None:
+        self._parts = parts
         self._access = access
         self.target: Target | None = None
         #: The requests that wait for the connection; None unless it is being opened.
@@ -60,7 +61,7 @@ class Line:
 
     async def _open(self) -> object:
         host, port, greeting = self._access
-        links = self._engine.parts.find(TargetLinks)
+        links = self._parts.find(TargetLinks)
         if links is None:
             raise NotConnected("this server cannot connect to others")
         target = self.target = await links.connect_shared(host, port, CONNECT_S)
@@ -108,7 +109,7 @@ class SharedLink:
         # The login as a node waits for the other's event loop.  PING needs no rights, and must not wait for that.
         probing = access[0], access[1], [argv for argv in access[2] if argv[0] == b"AUTH"]
         self._lines = self._requests, self._replies, self._probes = [
-            Line(engine, each) for each in (access, access, probing)
+            Line(engine.parts, each) for each in (access, access, probing)
         ]
         self._mailbox = b"%032x" % engine.random.getrandbits(128)
         #: The open requests, each with the seconds of silence that it bears; and those that have got a ticket.

@@ -138,7 +138,7 @@ class Checkpoints:
         self.segments = SegmentFiles(engine, files, self.store, self.room)
         snapshots.has_room = self.room.has_room_for_snapshot
         snapshots.writers.before_write = reserve.before_snapshot_write
-        self.small_keys = SmallKeys(engine, self.store, self.room, self.wake)
+        self.small_keys = SmallKeys(engine.keyspace, engine.scheduler, engine.time, self.store, self.room, self.wake)
         #: Whether the segments are being given up, because the keys are small.
         self._is_leaving = False
         self._job = engine.scheduler.job("a checkpoint")
@@ -428,7 +428,7 @@ class Checkpoints:
             self.note_spilled(problem)
 
         in_thread = self._snapshots.writers.in_thread
-        task = Task(self._engine, in_thread, in_thread, ended)
+        task = Task(self._engine.log, self._engine.scheduler, self._engine.time, in_thread, in_thread, ended)
         task.run(self.segments.write(steps(), form.output, is_merge=False, cools=True))
 
     def is_spill_due(self) -> bool:

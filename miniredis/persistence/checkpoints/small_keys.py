@@ -15,7 +15,9 @@ from typing import Final
 
 from miniredis.datatypes.records import KEY_OVERHEAD
 from miniredis.datatypes.table import UnreadableValue
-from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.environment import TimeSource
+from miniredis.dispatch.scheduler import Scheduler
+from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.store import SegmentStore
 from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.checkpoints.room import Room
@@ -34,16 +36,25 @@ RETRY_MS: Final = 600_000
 class SmallKeys:
     """Loads all values in the background when the keys have become small, and then calls `wake`."""
 
-    def __init__(self, engine: Engine, store: SegmentStore, room: Room, wake: Callable[[], None]) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        scheduler: Scheduler,
+        time: TimeSource,
+        store: SegmentStore,
+        room: Room,
+        wake: Callable[[], None],
+    ) -> None:
+        self._keyspace = keyspace
+        self._time = time
         self._store = store
         self._room = room
         self._wake = wake
-        self._job = engine.scheduler.job("loading small keys")
+        self._job = scheduler.job("loading small keys")
         self._retry_ms = 0
 
     def are_below(self, mean_bytes: int = BEGINNING_BYTES) -> bool:
-        keyspace = self._engine.keyspace
+        keyspace = self._keyspace
         keys = keyspace.total_keys()
         if keys < MANY_KEYS or self._room.has_limits() or self._store.pages.segments:
             return False
@@ -51,7 +62,7 @@ class SmallKeys:
 
     def should_leave(self) -> bool:
         """Whether the segments should be given up."""
-        keyspace = self._engine.keyspace
+        keyspace = self._keyspace
         if not self.are_below(LEAVING_BYTES) or keyspace.clock.steady_ms < self._retry_ms:
             return False
         cold = sum(db.size() - each.warm.size() - each.changed.size() for db, each in self._store.current())
@@ -73,10 +84,10 @@ class SmallKeys:
     def _slice(self, steps: Iterator[None], end_ns: int) -> float | None:
         try:
             for _ in steps:
-                if self._engine.time.monotonic_ns() >= end_ns:
+                if self._time.monotonic_ns() >= end_ns:
                     return 0.0
         except UnreadableValue:
-            self._retry_ms = self._engine.keyspace.clock.steady_ms + RETRY_MS
+            self._retry_ms = self._keyspace.clock.steady_ms + RETRY_MS
         self._wake()
         return None
 

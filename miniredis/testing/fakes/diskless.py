@@ -9,6 +9,7 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.replies import OK, Status
 
@@ -16,12 +17,12 @@ from miniredis.resp.replies import OK, Status
 class NoDisk:
     """The commands about snapshots, each of which is complete at once."""
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(self, stats: ServerStatistics) -> None:
+        self._stats = stats
         self._saved_ms: int | None = None
 
     def last_save_s(self) -> int:
-        return (self._engine.stats.started_ms if self._saved_ms is None else self._saved_ms) // 1000
+        return (self._stats.started_ms if self._saved_ms is None else self._saved_ms) // 1000
 
     def save(self, ctx: Context, argv: list[bytes]) -> object:
         self._saved_ms = ctx.now_ms
@@ -63,7 +64,7 @@ def wait(ctx: Context, argv: list[bytes]) -> object:
 
 
 def answer_without_disk(engine: Engine) -> None:
-    disk = NoDisk(engine)
+    disk = NoDisk(engine.stats)
     answers: dict[bytes, CommandCode] = {
         b"save": disk.save,
         b"bgsave": disk.bgsave,

@@ -58,7 +58,7 @@ class Server:
     def start(self) -> Server:
         self.edge.privilegedStartService()
         self.edge.startService()
-        checklist = Checklist(self.engine)
+        checklist = Checklist(self.engine.config, self.engine.problems)
         checklist.cluster = self.cluster.health
         self.edge.reactor.each_tick.append(checklist.tick)
         return self

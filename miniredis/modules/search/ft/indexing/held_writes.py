@@ -14,12 +14,14 @@ from collections import Counter
 from collections.abc import Callable
 
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.calls import Call, calls_of
+from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_INDEXING
 from miniredis.dispatch.postponing.queues import WaitQueue
 from miniredis.dispatch.rules import Rule
+from miniredis.dispatch.scheduler import Scheduler
 from miniredis.modules.search.index.long_documents import LONG
 
 
@@ -31,12 +33,18 @@ class HeldWrites(Rule):
     """
 
     def __init__(
-        self, engine: Engine, lacks_room: Callable[[list[bytes]], bool], catch_up: Callable[[int], None]
+        self,
+        admission: Admission,
+        clients: ClientTable,
+        scheduler: Scheduler,
+        lacks_room: Callable[[list[bytes]], bool],
+        catch_up: Callable[[int], None],
     ) -> None:
-        self._engine = engine
+        self._admission = admission
+        self._clients = clients
         self._lacks_room = lacks_room
         self._catch_up = catch_up
-        self._job = engine.scheduler.job("a write that waited for an index")
+        self._job = scheduler.job("a write that waited for an index")
         self._queue = WaitQueue(self._left)
         #: Client ID -> the keys of its waiting write.
         self._keys: dict[int, list[bytes]] = {}
@@ -50,11 +58,11 @@ class HeldWrites(Rule):
 
     def note_long_document(self) -> None:
         """Start checking writes, because the last write has added a long document to the queue of an index."""
-        sessions = self._engine.clients.sessions
+        sessions = self._clients.sessions
         self._long_writers = {each for each in (*self._long_writers, self._writer) if each in sessions}
         self._is_needed = True
-        self._engine.admission.rules[GATE_INDEXING] = self
-        self._engine.admission.gates |= GATE_INDEXING
+        self._admission.rules[GATE_INDEXING] = self
+        self._admission.gates |= GATE_INDEXING
 
     def end(self) -> None:
         """Stop checking writes as soon as none waits.  Called when all indexes are up to date."""
@@ -62,7 +70,7 @@ class HeldWrites(Rule):
         if self._queue.is_empty():
             self._writer = 0
             self._long_writers.clear()
-            self._engine.admission.gates &= ~GATE_INDEXING
+            self._admission.gates &= ~GATE_INDEXING
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         calls = [call for call in calls_of(session, command, argv) if call.may_write() and call.db.index == 0]
