@@ -25,11 +25,11 @@ from miniredis.app.configuration.config_file import ConfigFile, drop_foreign_ide
 from miniredis.app.configuration.health import ConfigurationHealth
 from miniredis.app.launcher import STANDARD_ERROR
 from miniredis.app.log import LogFile, ServerLog
-from miniredis.app.memory import WORTH_BYTES, growth_switch
 from miniredis.app.open_files import ClientCapacity, TooFewFiles
 from miniredis.app.platform import build_warning, lua_warning
 from miniredis.app.ports.activation import handed_over, inherited_sockets
 from miniredis.app.programs.options import Start, fatal
+from miniredis.app.reclaiming.free_pages import WORTH_BYTES, growth_switch
 from miniredis.app.service import ListenFailed, MiniRedisService
 from miniredis.app.services.ordered import OrderedService
 from miniredis.app.supervisor import Supervisor

@@ -7,13 +7,13 @@ from contextlib import suppress
 from glob import escape, glob
 from typing import Final
 
+from miniredis import real_time
 from miniredis.data_folder import names
 from miniredis.data_folder.folder import Directives, Folder
 from miniredis.data_folder.log_lock import is_locked
 from miniredis.data_folder.served_names import FileNames
 from miniredis.data_folder.settings import AUX_BYTES
 from miniredis.operating_system.other_processes import has_writer
-from miniredis.real_time import clock
 
 LISTING_S: Final = 0.05
 
@@ -121,7 +121,7 @@ def _is_current(manifest: str) -> bool:
         is_listed = os.fsencode(newest.removeprefix(manifest.removesuffix(names.MANIFEST))) in listed
         if is_listed and has_writer(newest) is not False:
             return True
-        clock.sleep(LISTING_S)
+        real_time.clock.sleep(LISTING_S)
     return False
 
 

@@ -1,7 +1,7 @@
 """maxmemory: evicts keys before commands that need memory, or refuses these commands.
 
 The limit applies to used_memory, our own count (`MemoryUsage.counted`), not to the memory of the process: the
-count falls as soon as a key is deleted.  app/defrag.py keeps the process near the count.
+count falls as soon as a key is deleted.  app/reclaiming/defrag.py keeps the process near the count.
 
 1. With a limit, GATE_MEMORY is set, so admission.py calls `apply` before commands.
 2. `make_room` evicts until the count is within the limit.  A large excess, after a lowered limit or one huge write,

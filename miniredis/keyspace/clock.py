@@ -56,7 +56,7 @@ class MemoryCount:
         #: maxmemory is set, it is called before every command and after every eviction, so it must take constant time.
         #: If it depends on keys, it must fall as soon as their deletion is delivered, or more keys are evicted.
         self.reporters: list[Callable[[], int]] = []
-        #: By the name of such a part: lists the roots of its data for defragmentation (app/defrag_walks.py).
+        #: By the name of such a part: lists the roots of its data for defragmentation (app/reclaiming/defrag_walks.py).
         self.roots: dict[str, Callable[[], Iterator[object]]] = {}
 
     def reported(self) -> int:

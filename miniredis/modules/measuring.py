@@ -41,7 +41,7 @@ class Measure:
         self._now_ns = now_ns
         self._slow: dict[int, Measurement] = {}  # by the `id` of a living value
         self._uses = 0
-        #: Whether a value had a reference cycle: app/cycles.py must free such values.
+        #: Whether a value had a reference cycle: app/reclaiming/cycles.py must free such values.
         self.has_cycles = False
 
     def __call__(self, value: Value) -> int:

@@ -1,6 +1,6 @@
 """Asks glibc's allocator and Linux to take back unused memory; on other systems nothing happens.
 
-`app/memory.py` decides when, and gives the reasons.
+`app/reclaiming/free_pages.py` decides when, and gives the reasons.
 """
 
 from __future__ import annotations

@@ -9,8 +9,8 @@ from twisted.internet.protocol import connectionDone
 from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
 
+from miniredis.config.config import Config
 from miniredis.dispatch.environment import EngineLog
-from miniredis.dispatch.executor import Engine
 from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection
 from miniredis.server.addresses import address_text
 from miniredis.server.outgoing import OutgoingProtocol, Wrap, describe_failure, remedy_for, without_tls
@@ -99,14 +99,15 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
 
 
 class TcpNetwork(Network):
-    def __init__(self, engine: Engine, reactor: object) -> None:
-        self.engine = engine
+    def __init__(self, config: Config, log: EngineLog, reactor: object) -> None:
+        self._config = config
+        self._log = log
         self.reactor = reactor
         self.wrap: Wrap = without_tls
 
     def connect(self, host: str, port: int, user: ConnectionUser, timeout_s: float) -> OutgoingConnection:
-        link = TcpLink(self.engine.log, user)
-        link.connect(self.reactor, host, port, timeout_s, self.wrap, self.engine.config.string("bind-source-addr"))
+        link = TcpLink(self._log, user)
+        link.connect(self.reactor, host, port, timeout_s, self.wrap, self._config.string("bind-source-addr"))
         return link
 
     def remedy_for(self, cause: str) -> str:

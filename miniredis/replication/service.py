@@ -365,12 +365,12 @@ class ReplicationService(Service):
         self._when_loaded = when_loaded
         forked = ForkedSource(engine, start_child, may_fork)
         self.source: SnapshotSource = forked if writers is None else PolicySource(forked, writers)
-        self.network = TcpNetwork(engine, reactor)
+        self.network = TcpNetwork(engine.config, engine.log, reactor)
         self.replication = ServerReplication(
             engine, self.network, self.source, FileStorage(engine.config, available_bytes, disk)
         )
         provide_info(self.replication)
-        self.node_network = TcpNetwork(engine, reactor)
+        self.node_network = TcpNetwork(engine.config, engine.log, reactor)
         self.logins = Logins(engine, self.network, self.node_network, self.replication.primary_link.renew)
         for name in ("masteruser", "masterauth", "replica-announce-ip", "replica-announce-port"):
             engine.config.on_change(name, self.settings_changed)

@@ -9,7 +9,6 @@ from typing import Any, Final
 
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.stats.call_timer import CallTimer
 from miniredis.keyspace.keyspace import Keyspace
 
@@ -54,9 +53,9 @@ class Recorder:
 class CallLog:
     """All calls so far, oldest first, without those that the test makes through `db`."""
 
-    def __init__(self, engine: Engine, in_turn: Callable[[Callable[[], Any]], Any]) -> None:
+    def __init__(self, keyspace: Keyspace, timer: CallTimer, in_turn: Callable[[Callable[[], Any]], Any]) -> None:
         self._in_turn = in_turn
-        self._recorder = Recorder(engine.keyspace, engine.timer)
+        self._recorder = Recorder(keyspace, timer)
 
     def all(self) -> list[Call]:
         noted: list[Noted] = self._in_turn(lambda: list(self._recorder.noted))

@@ -118,7 +118,7 @@ class MiniRedis:
         # The stage's method, not one of this object: a reference cycle would keep the server alive.
         in_turn = stage.call
         #: The commands that clients have run.
-        self.calls = CallLog(engine, in_turn)
+        self.calls = CallLog(engine.keyspace, engine.timer, in_turn)
         #: Faults of the connections: delays, lost replies and others.
         self.faults = Faults(FaultRule(engine), in_turn)
         #: The data: `db[0]["key"]`.

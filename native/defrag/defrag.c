@@ -1,4 +1,4 @@
-/* The class Walker: finds out where data lies in memory, and moves it; miniredis/app/defrag.py decides when and where.
+/* The class Walker: finds out where data lies in memory, and moves it; app/reclaiming/defrag.py decides when and where.
  *
  * A walk begins at a root and goes in steps, between which the data may change.  A step counts the references that it
  * meets.  When it has met as many as an object has, it *owns* the object: nobody else can notice if a copy replaces it.
@@ -465,7 +465,7 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_defrag", "Moves data in memory; see miniredis/app/defrag.py.", -1, methods,
+    PyModuleDef_HEAD_INIT, "_defrag", "Moves data in memory; see miniredis/app/reclaiming/defrag.py.", -1, methods,
 };
 
 PyMODINIT_FUNC

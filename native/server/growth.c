@@ -1,4 +1,4 @@
-/* Lets long lists grow without being copied; miniredis/app/memory.py says why.
+/* Lets long lists grow without being copied; miniredis/app/reclaiming/free_pages.py says why.
  *
  * glibc copies a block that cannot grow in place, unless the block is mapped separately; then the kernel resizes it.
  * Its threshold for mapping only applies if no free memory fits.  So a growing block is first made larger than any free
@@ -60,7 +60,7 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_growth", "Lets long lists grow without being copied; see miniredis/app/memory.py.", -1,
+    PyModuleDef_HEAD_INIT, "_growth", "Lets long lists grow without being copied; see app/reclaiming/free_pages.py.", -1,
     methods, NULL, NULL, NULL, NULL,
 };
 

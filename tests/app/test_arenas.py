@@ -6,7 +6,7 @@ import gc
 
 import pytest
 
-from miniredis.app.arenas import EVERY_NS, REPEATS, ArenaRelease, release_arenas
+from miniredis.app.reclaiming.arenas import EVERY_NS, REPEATS, ArenaRelease, release_arenas
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.testing.memory import MemoryServer
 from work import executed_lines
@@ -63,7 +63,7 @@ def test_the_slow_log_and_latencies_are_copied_unchanged(monkeypatch: pytest.Mon
 
 
 def test_only_the_used_buckets_of_latencies_are_visited(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("miniredis.app.arenas.empty_free_lists", lambda: None)
+    monkeypatch.setattr("miniredis.app.reclaiming.arenas.empty_free_lists", lambda: None)
     engine, count = MemoryServer().engine, 1000
     commands = list(engine.commands)
     for command in commands:

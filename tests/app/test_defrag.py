@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.app import defrag
-from miniredis.app.defrag_walks import Region, first_sources, later_sources, missed_sources
+from miniredis.app.reclaiming import defrag
+from miniredis.app.reclaiming.defrag_walks import Region, first_sources, later_sources, missed_sources
 from miniredis.datatypes.discarded import Discarded
 from miniredis.testing.memory import MemoryServer
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.app.memory import EVERY_NS, MAX_TRIMMED_HOLES, MemoryReturn
+from miniredis.app.reclaiming.free_pages import EVERY_NS, MAX_TRIMMED_HOLES, MemoryReturn
 from miniredis.operating_system.allocator import (
     IN_MEMORY,
     IN_SWAP,

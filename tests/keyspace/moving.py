@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from keyspace.test_view import LARGE
 from keyspace.views import contents, new_server, run_all
-from miniredis.app.defrag_walks import describe_classes, walk
+from miniredis.app.reclaiming.defrag_walks import describe_classes, walk
 
 LONG = "x" * 3000
 VECTOR = "VECTOR HNSW 10 TYPE FLOAT32 DIM 40 DISTANCE_METRIC L2 M 2 EF_CONSTRUCTION 4"

@@ -16,7 +16,7 @@ from compiler.fixtures import build_native_fixture
 from keyspace.moving import KINDS, REGION_BITS, Twins, all_classes
 from keyspace.test_view import ANY_KEY, drawn
 from keyspace.views import new_server, run_all
-from miniredis.app.defrag_walks import walk
+from miniredis.app.reclaiming.defrag_walks import walk
 from miniredis.datatypes.records import IS_FLAT
 
 defrag = build_native_fixture("defrag")

@@ -8,7 +8,7 @@ from itertools import count
 
 import pytest
 
-from miniredis.app import cycles
+from miniredis.app.reclaiming import cycles
 from miniredis.modules.measuring import SHARE_NS, Measure, has_cycle
 from miniredis.modules.values import ModuleValue
 from modules.sample import Tally

@@ -10,11 +10,11 @@ from twisted.application.service import Service
 from twisted.internet.task import LoopingCall
 
 from miniredis import real_time
-from miniredis.app.arenas import ArenaRelease, release_arenas
-from miniredis.app.cycles import CycleCollection
-from miniredis.app.defrag import Defragmentation, prepare_walkers
-from miniredis.app.memory import MemoryReturn
 from miniredis.app.platform import queued_reader
+from miniredis.app.reclaiming.arenas import ArenaRelease, release_arenas
+from miniredis.app.reclaiming.cycles import CycleCollection
+from miniredis.app.reclaiming.defrag import Defragmentation, prepare_walkers
+from miniredis.app.reclaiming.free_pages import MemoryReturn
 from miniredis.app.upkeep import Upkeep
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine

@@ -1,4 +1,4 @@
-"""Shows search indexes to defragmentation; app/defrag_walks.py says what a root is."""
+"""Shows search indexes to defragmentation; app/reclaiming/defrag_walks.py says what a root is."""
 
 from __future__ import annotations
 

@@ -26,9 +26,16 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Final
 
-from miniredis.app.arenas import MIN_FALL_BYTES, copy_latencies, empty_free_lists, release_arenas
-from miniredis.app.defrag_walks import Region, describe_classes, first_sources, later_sources, missed_sources, walk
-from miniredis.app.memory import MemoryReturn
+from miniredis.app.reclaiming.arenas import MIN_FALL_BYTES, copy_latencies, empty_free_lists, release_arenas
+from miniredis.app.reclaiming.defrag_walks import (
+    Region,
+    describe_classes,
+    first_sources,
+    later_sources,
+    missed_sources,
+    walk,
+)
+from miniredis.app.reclaiming.free_pages import MemoryReturn
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING, GATE_SNAPSHOT
