@@ -25,6 +25,16 @@ def run_exit_handlers() -> None:
     atexit._run_exitfuncs()
 
 
+def keep_from_io_thread(reactor: Any) -> None:
+    """Leave Twisted's record of the reactor's thread to the global reactor.  Making it would call `threading`."""
+    reactor._registerAsIOThread = False
+
+
+def holds_logging_lock(logging: Any) -> bool:
+    """Whether this thread holds the lock of `logging`, as it does within `dictConfig`."""
+    return bool(logging._lock._is_owned())
+
+
 @contextmanager
 def late_thread_pools() -> Iterator[None]:
     """Let this context import `concurrent.futures.thread`, even if the main thread has ended.

@@ -15,6 +15,7 @@ The caller may hold any lock while it waits, such as that of `logging` or of an 
 
 from __future__ import annotations
 
+import gc
 import logging
 import os
 import sys
@@ -27,6 +28,7 @@ from typing import Final, TypeVar
 
 from miniredis.embedded import uwsgi_host
 from miniredis.operating_system import unpatched
+from miniredis.private_names import holds_logging_lock
 
 T = TypeVar("T")
 
@@ -124,11 +126,19 @@ def run_shielded(step: Callable[[], T]) -> T:
         except BaseException as problem:
             problems.append(problem)
 
-    while not results and not problems:
-        if (thread := start(work)) is None:
-            work()
-        else:
-            thread.join(lets_greenlets_run=True)
+    # A destructor that logs would wait in the step for the caller.  The same lock keeps other threads from forking.
+    pauses_collector = gc.isenabled() and holds_logging_lock(logging)
+    try:
+        if pauses_collector:
+            gc.disable()
+        while not results and not problems:
+            if (thread := start(work)) is None:
+                work()
+            else:
+                thread.join(lets_greenlets_run=True)
+    finally:
+        if pauses_collector:
+            gc.enable()
     log_warnings()
     if problems:
         raise problems.pop()

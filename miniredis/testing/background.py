@@ -17,6 +17,8 @@ from twisted.internet.defer import maybeDeferred
 from twisted.python.failure import Failure
 
 from miniredis.app.reactor import new_reactor
+from miniredis.operating_system import unpatched
+from miniredis.private_names import keep_from_io_thread
 from miniredis.testing.real_threads import real_threading, real_threads
 
 #: No call to the reactor takes longer, unless something hangs.
@@ -33,16 +35,17 @@ class Background:
     def __init__(self) -> None:
         with real_threads():
             self.reactor = new_reactor()
-        self.reactor._registerAsIOThread = False  # that is the global reactor's title, and it would call `threading`
+        keep_from_io_thread(self.reactor)
         self.process_id = os.getpid()
-        self._threading = real_threading()
-        started = self._threading.Event()
-        self.reactor.callWhenRunning(started.set)
-        self.thread = self._threading.Thread(target=self._run, name="miniredis reactor", daemon=True)
+        self._thread_id = 0
+        self.thread = real_threading().Thread(target=self._run, name="miniredis reactor", daemon=True)
+        started = _held_lock()
+        self.reactor.callWhenRunning(started.release)
         self.thread.start()
-        started.wait(LONGEST_S)
+        started.acquire(timeout=LONGEST_S)
 
     def _run(self) -> None:
+        self._thread_id = unpatched.thread.get_ident()
         self.reactor.run(installSignalHandlers=False)
 
     def is_running(self) -> bool:
@@ -56,26 +59,33 @@ class Background:
         """
         if not self.is_running():
             raise RuntimeError(NOT_RUNNING)
-        if self._threading.current_thread() is self.thread:
+        if unpatched.thread.get_ident() == self._thread_id:
             raise RuntimeError("a call from the server's own thread would wait forever")
         results: list[object] = []
-        ready = self._threading.Event()
+        ready = _held_lock()
 
         def finish(result: object) -> None:
             results.append(result)
-            ready.set()
+            ready.release()
 
         def run() -> None:
             maybeDeferred(function).addBoth(finish)
 
         self.reactor.callFromThread(run)
-        if not ready.wait(timeout_s):
+        if not ready.acquire(timeout=timeout_s):
             raise TimeoutError(f"the server did not answer within {timeout_s} seconds")
         result = results[0]
         if isinstance(result, Failure):
             assert result.value is not None
             raise result.value
         return result
+
+
+def _held_lock() -> unpatched.thread.LockType:
+    """Unlike an Event, it stays real if the threads are patched later."""
+    lock = unpatched.thread.allocate_lock()
+    lock.acquire()
+    return lock
 
 
 def background() -> Background:

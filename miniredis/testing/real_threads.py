@@ -6,8 +6,11 @@ server's modules get the original modules; the tested program keeps the patched 
 
 from __future__ import annotations
 
+import select
+import socket
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import ModuleType
@@ -20,6 +23,7 @@ REPLACED: Final = ("_thread", "time", "select", "threading", "selectors", "socke
 #: Modules that get the original names back, except `miniredis.testing`, which serves greenlets.
 SERVING: Final = ("twisted.", "miniredis.")
 KEPT: Final = "miniredis.testing."
+PATCHERS: Final = ("gevent", "eventlet")
 
 _real: dict[str, ModuleType] = {}
 
@@ -28,9 +32,15 @@ def are_threads_patched() -> bool:
     return type(threading.Lock()).__module__ != "_thread"
 
 
+def _is_anything_patched() -> bool:
+    """Those libraries can also leave the threads out."""
+    used = (socket.socket, select.select, time.sleep)
+    return are_threads_patched() or any(str(getattr(each, "__module__", "")).startswith(PATCHERS) for each in used)
+
+
 def real_module(name: str) -> Any:
     """A module without patches."""
-    return _real_modules()[name] if are_threads_patched() else sys.modules.get(name) or __import__(name)
+    return _real_modules()[name] if _is_anything_patched() else sys.modules.get(name) or __import__(name)
 
 
 def real_threading() -> Any:
@@ -56,7 +66,7 @@ def _real_modules() -> dict[str, ModuleType]:
 @contextmanager
 def real_threads() -> Iterator[None]:
     """Modules imported in this context get the original modules; at its end, Twisted and the server get them, too."""
-    if not are_threads_patched():
+    if not _is_anything_patched():
         yield
         return
     before = {name: __import__(name) for name in REPLACED}

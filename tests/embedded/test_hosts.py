@@ -39,6 +39,36 @@ def new_handler():
     return logging.NullHandler()
 logging.config.dictConfig({"version": 1, "handlers": {"own": {"()": new_handler}}})
 """,
+    "with the lock of logging, and garbage that logs": """
+import gc, logging.config, threading
+class Garbage:
+    def __del__(self):
+        logging.getLogger("shop")
+def new_handler():
+    store()
+    return logging.NullHandler()
+def renew(phase, info):
+    garbage = Garbage()
+    garbage.cycle = garbage
+store()
+gc.callbacks.append(renew)
+gc.set_threshold(1)
+gc.collect()
+logging.config.dictConfig({"version": 1, "handlers": {"own": {"()": new_handler}}})
+gc.callbacks.clear()
+assert gc.isenabled()
+""",
+    "in a daemon that has closed all descriptors": """
+import os, warnings
+warnings.simplefilter("ignore")
+with miniredis.open("data"):
+    if not (child := os.fork()):
+        os.closerange(3, 1024)
+        files = [open(f"file{number}", "w") for number in range(8)]
+        miniredis.open("data").client().set("stored", 1)
+        os._exit(not all(os.path.samestat(os.fstat(each.fileno()), os.stat(each.name)) for each in files))
+    assert os.waitpid(child, 0)[1] == 0
+""",
     "with mocks": """
 from contextlib import ExitStack
 from unittest import mock

@@ -155,6 +155,22 @@ def test_the_server_works_with_greenlets_instead_of_threads(run: Run, patch: str
     assert "all passed" in run(patch + GREENLETS)
 
 
+#: Without redis-py, which itself fails if eventlet removes `select.poll` after its import.
+PLAIN_SOCKETS = r"""
+import socket
+from miniredis.testing import MiniRedis
+for _ in range(5):
+    with MiniRedis() as server, socket.create_connection((server.host, server.port)) as client:
+        client.sendall(b"INCR n\r\n")
+        assert client.recv(9) == b":1\r\n" and server.db[0]["n"] == b"1"
+"""
+
+
+@pytest.mark.parametrize("start", [GEVENT.replace("patch_all()", "patch_all(thread=False)"), PLAIN_SOCKETS + EVENTLET])
+def test_the_server_works_after_a_partial_or_late_patch(run: Run, start: str):
+    assert "all passed" in run(start + PLAIN_SOCKETS + "print('all passed')")
+
+
 def test_the_fixture_works_with_pytest_asyncio(run: Run):
     for others in ([], ["-p", "pytest_twisted"]):
         assert "5 passed" in run(ASYNCIO, *PYTEST, "-p", "pytest_asyncio.plugin", *others, python=forked_python())
