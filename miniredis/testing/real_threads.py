@@ -6,7 +6,7 @@ server's modules get the original modules; the tested program keeps the patched 
 
 from __future__ import annotations
 
-import select
+import selectors
 import socket
 import sys
 import threading
@@ -34,7 +34,7 @@ def are_threads_patched() -> bool:
 
 def _is_anything_patched() -> bool:
     """Those libraries can also leave the threads out."""
-    used = (socket.socket, select.select, time.sleep)
+    used = (socket.socket, selectors.DefaultSelector, time.sleep)
     return are_threads_patched() or any(str(getattr(each, "__module__", "")).startswith(PATCHERS) for each in used)
 
 
