@@ -57,7 +57,7 @@ class LiveLog:
         self.snapshots = snapshots
         self.files = files
         self.checkpoints = checkpoints
-        self.in_thread = in_thread
+        self.in_thread = self.in_awaited_thread = in_thread
         self.log: AofLog | None = None
         #: The open file, while the manifest does not list it.
         self.unsaved_increment: ManifestEntry | None = None
@@ -116,6 +116,7 @@ class LiveLog:
     def new_log(self) -> AofLog:
         engine = self.engine
         log = AofLog(engine.config, self.disk, self.in_thread, lambda: engine.time.monotonic_ns() / 1e9)
+        log.in_awaited_thread = self.in_awaited_thread
         log.on_trouble = self._trouble_changed
         log.on_fatal = self._fatal
         log.on_defect = engine.panic.begin

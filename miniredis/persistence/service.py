@@ -30,6 +30,8 @@ from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 PROGRESS_EVERY_NS: Final = 5_000_000_000
 #: The threads that read values from disk.
 READERS: Final = 4
+#: With `appendfsync always`, the server waits this long for a sync, unless the previous sync took longer.
+SYNC_WAIT_NS: Final = 2_000_000
 
 
 class Worker:
@@ -55,6 +57,22 @@ class Worker:
                 return
             self._has_thread = True
         self._queue.put(work)
+
+    def run_within(self, seconds: float, work: Callable[[], None], on_late: Callable[[], None]) -> bool:
+        """Return True if `work`, which must not raise, ends in this time.  Otherwise the thread calls `on_late`."""
+        # Whoever takes `first` decides: the thread when the work has ended, or the caller when the time is up.
+        first, ended = threading.Lock(), threading.Lock()
+        ended.acquire()
+
+        def run() -> None:
+            work()
+            if first.acquire(blocking=False):
+                ended.release()
+            else:
+                on_late()
+
+        self.run(run)
+        return ended.acquire(timeout=seconds) or not first.acquire(blocking=False)
 
     def stop(self) -> None:
         """Wait for the remaining functions, and end the thread.  Later ones do not run."""
@@ -85,6 +103,9 @@ class PersistenceService(Service):
         engine.storage.in_reader = self._in_reader
         self._uses_threads = False
         self.persistence = Persistence(engine, disk or Disk(), partial(self._in_thread, self._worker))
+        self.persistence.live.in_awaited_thread = self._in_awaited_thread
+        #: How long the last work of `_in_awaited_thread` took, with its time in the queue.
+        self._awaited_ns = 0
         writers = self.persistence.snapshots.writers
         writers.in_thread = partial(self._in_thread, self._snapshot_worker)
         writers.has_other_threads = has_other_threads
@@ -114,6 +135,28 @@ class PersistenceService(Service):
             self.reactor.callFromThread(done, problem)
 
         worker.run(run)
+
+    def _in_awaited_thread(self, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
+        """Run a sync that replies wait for.  If it is quick, they are sent in the same turn.
+
+        The way back through the reactor costs several times as much as a command.  It also splits the clients into two
+        groups that sync by turns.  The thread is still needed, because any sync can take seconds.
+        """
+        began_ns = self.engine.time.monotonic_ns()
+        outcome: list[OSError | None] = []
+
+        def end(problem: OSError | None) -> None:
+            self._awaited_ns = self.engine.time.monotonic_ns() - began_ns
+            done(problem)
+
+        if self._awaited_ns > SYNC_WAIT_NS or not self._uses_threads or self.is_stopped:
+            self._in_thread(self._worker, work, end)
+        elif self._worker.run_within(
+            SYNC_WAIT_NS / 1e9,
+            lambda: outcome.append(_outcome(work)),
+            lambda: self.reactor.callFromThread(end, outcome[0]),
+        ):
+            end(outcome[0])
 
     def _in_reader(self, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
         readers = self._readers

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 from queue import Empty, Queue
+from threading import Semaphore, current_thread
 from typing import Any
 from unittest.mock import Mock
 
@@ -156,14 +157,31 @@ def test_damaged_files_are_reported_at_the_start(start: Start, tmp_path: Path) -
     server.edge.stop(False)
 
 
-def test_syncs_run_in_the_thread(tmp_path: Path) -> None:
+def test_only_a_quick_sync_is_awaited_and_no_reply_leaves_before_its_sync(tmp_path: Path, monkeypatch) -> None:
     server = ReactorServer(tmp_path, appendonly="yes", appendfsync="always")
     server.begin()
-    client = server.client()
-    assert client.run("SET a 1") == b""
-    server.reactor.run_one()
-    server.run_woken()
-    assert client.received() == b"+OK\r\n"
+    client, may_sync, threads = server.client(), Semaphore(0), []
+
+    def sync(descriptor: int) -> None:
+        threads.append(current_thread())
+        assert may_sync.acquire(timeout=10)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(server.persistence.disk, "sync", sync)
+        for _ in range(2):
+            assert client.run("SET a 1") == b""
+            server.clock.advance(60)
+            may_sync.release()
+            server.reactor.run_one()
+            server.run_woken()
+            assert client.received() == b"+OK\r\n"
+            patch.setattr(
+                service, "SYNC_WAIT_NS", 20 * 10**9
+            )  # the second sync is not awaited, since the first was slow
+        patch.setattr(service, "SYNC_WAIT_NS", 100 * 10**9)
+        may_sync.release()
+        assert client.run("SET a 1") == b"+OK\r\n"
+    assert len(threads) == 3 and current_thread() not in threads and server.reactor.from_threads.empty()
     assert server.edge.stop(None)
     again = ReactorServer(tmp_path, appendonly="yes")
     again.begin()

@@ -273,9 +273,22 @@ class Thread:
         if len(self._queue) == 1:
             self._plan()
 
-    def _plan(self) -> None:
+    def run_within(self, seconds: float, work, on_late) -> bool:
+        delay_s = self._delay_s()
+        is_in_time = not self._queue and delay_s <= seconds
+        self._process.spend(delay_s if is_in_time else seconds)
+        if is_in_time:
+            self._process.in_thread(work)
+        else:
+            self.run(lambda: (work(), on_late()))
+        return is_in_time
+
+    def _delay_s(self) -> float:
         disk = self._process.machine.disk
-        self._process.callLater(disk.delay_s * disk.chance.uniform(0.1, 1.9), self._step)
+        return disk.delay_s * disk.chance.uniform(0.1, 1.9)
+
+    def _plan(self) -> None:
+        self._process.callLater(self._delay_s(), self._step)
 
     def _step(self) -> None:
         if self._queue:
