@@ -82,11 +82,13 @@ class ActiveExpiry:
         for _ in range(len(databases)):
             index = self._next_database
             self._next_database = (index + 1) % len(databases)
-            if databases[index].expire_policy == EXPIRE_DELETE:
-                if databases[index].size() > 0 and databases[index].table.expiring() > 0:
-                    removed += self._run_database(index, time_is_left)
-                if databases[index].volatile_keys.size() > 0:
-                    self._run_fields(index, time_is_left)
+            database = databases[index]
+            if database.expire_policy != EXPIRE_DELETE or database.size() + database.volatile_keys.size() == 0:
+                continue
+            if database.size() > 0 and database.table.expiring() > 0:
+                removed += self._run_database(index, time_is_left)
+            if database.volatile_keys.size() > 0:
+                self._run_fields(index, time_is_left)
             if not time_is_left():
                 self.times_cut_short += 1
                 break

@@ -58,7 +58,7 @@ class SessionProtocol(Protocol):
 
     def _lowest_transport(self) -> Any:
         below = self.transport
-        while isinstance(below, ProtocolWrapper):
+        while type(below) is not HubTransport and isinstance(below, ProtocolWrapper):  # the first test is quicker
             below = below.transport
         return below
 

@@ -192,7 +192,7 @@ class HubTransport(HubConnection):
         if is_broken:
             self._close(Failure(ConnectionLost()))
             self.proceed()
-        elif IHalfCloseableProtocol.providedBy(self.protocol):
+        elif self.may_bypass or IHalfCloseableProtocol.providedBy(self.protocol):  # only a session is bypassed
             self.protocol.readConnectionLost()
         elif self.client is not None:  # Twisted's wrappers do not pass a half-close on
             self.client.end_input()

@@ -96,8 +96,8 @@ class Rate:
 
     def __init__(self) -> None:
         # Not a list: its floats, made at different times, would each keep an arena of deleted data in memory.
-        self._samples = array("d")
-        self._mean = 0.0
+        self._samples = array("d", [0.0] * RATE_SAMPLES)
+        self._count = 0
         self._last_total = 0
         self._last_ms = 0
 
@@ -106,14 +106,13 @@ class Rate:
         spent_ms = now_ms - self._last_ms
         if spent_ms > 0:
             if self._last_ms > 0:
-                self._samples.append(max(total - self._last_total, 0) * 1000 / spent_ms)
-                del self._samples[:-RATE_SAMPLES]
-                self._mean = sum(self._samples) / len(self._samples)
+                self._samples[self._count % RATE_SAMPLES] = max(total - self._last_total, 0) * 1000 / spent_ms
+                self._count += 1
             self._last_total = total
             self._last_ms = now_ms
 
     def per_second(self) -> float:
-        return self._mean
+        return sum(self._samples) / max(min(self._count, RATE_SAMPLES), 1)
 
 
 class Rates:
