@@ -42,7 +42,9 @@ BAD_RECORD: Final = ProblemKind(
     "slot_record_unreadable", "Upgrade this node, or let the shard's primary write the record again by moving a slot."
 )
 NO_TAKEOVER: Final = ProblemKind(
-    "cluster_failover_stuck", "Start the missing nodes, or send CLUSTER FAILOVER FORCE to this replica."
+    "cluster_failover_stuck",
+    "Start the missing nodes, or send CLUSTER FAILOVER FORCE to the replica with the data.  One with "
+    "replica_has_data:0 would empty the others.",
 )
 NO_FAILOVER: Final = ProblemKind(
     "cluster_cannot_fail_over", "Give slots to at least three primaries, and keep them running.", grace_ms=20_000

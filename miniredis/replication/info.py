@@ -38,6 +38,7 @@ def replication_fields(replication: ServerReplication) -> Fields:
     # In every role, since a replica of a sentinel's primary may have restarted as a primary.
     is_guessed = history.is_guessed and replication.group is None
     fields.append(("replica_has_data", 0 if replication.lacks_data() else -1 if is_guessed else 1))
+    fields.append(("replica_data_origin", history.origin if replication.group is None else b""))
     fields.append(("connected_slaves", len(primary.replicas)))
     fields.append(("replicas_waiting_psync", 0))  # no snapshot uses a connection of its own
     if config.int("min-replicas-to-write") > 0 and config.int("min-replicas-max-lag") > 0:

@@ -7,6 +7,7 @@ from typing import Final
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.forkless import POLL_S, forkless_snapshots
 from miniredis.dispatch.gates import GATE_BUSY, GATE_SNAPSHOT, GATE_STREAM_WAITS
+from miniredis.formats.aof import HAS_DATA_FIELD
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import is_first_release_sync
 from miniredis.formats.newer_redis import precedes_newer_redis
@@ -295,6 +296,7 @@ class PrimaryLink(PrimaryConnection):
         target = self._target_id or aux.get(b"repl-id", b"")
         offset = self._target_offset if self._target_offset >= 0 else (parse_int64(aux.get(b"repl-offset", b"")) or 0)
         history.take_over(target or history.id, offset)
+        history.copy_origin(aux.get(HAS_DATA_FIELD, b""))
         history.open_backlog()
         self.db_index = max(parse_int64(aux.get(b"repl-stream-db", b"")) or 0, 0)
         self.on_replaced(aux, incoming.functions())

@@ -51,15 +51,21 @@ def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
     return longest_down_ms
 
 
+def holder_of_data(primary: Instance) -> Instance | None:
+    """A replica that answers and has the data, whatever else speaks against its promotion."""
+    answering = [each for each in primary.replicas.values() if each.is_connected and each.info_ms and not each.is_down]
+    return next((each for each in answering if not each.lacks_data and not each.is_alias_of(primary)), None)
+
+
 def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_forced: bool = False) -> Instance | None:
     """The best replica against which there is no objection.
 
     A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
-    promotion, and only while the primary is down.
+    promotion, and only while the primary is down and no other replica offers the data.
     """
     judged = {each: objection(sentinel, primary, each, now_ms) for each in primary.replicas.values()}
     good = [each for each, found in judged.items() if found is None]
-    if not good and is_forced and primary.is_down:
+    if not good and is_forced and primary.is_down and holder_of_data(primary) is None:
         good = [each for each, found in judged.items() if found is Objection.NO_DATA]
     # A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
     return min(

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from miniredis.dispatch.problems import Finding, ProblemKind
-from miniredis.sentinel.candidates import Objection, objection
+from miniredis.sentinel.candidates import Objection, holder_of_data, objection
 from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.quorum import check_quorum
 from miniredis.sentinel.state import Sentinel, address_text
@@ -277,6 +277,11 @@ def _explain(primary: Instance, replica: Instance, found: Objection) -> tuple[st
         return _first_refusal(replica), _refusal_remedy(replica)
     if found is Objection.PRIORITY:
         return found, f"Set replica-priority above 0 on a replica.  If it is already: {see_there}"
+    if found is Objection.NO_DATA and primary.is_down and (holder := holder_of_data(primary)) is not None:
+        return (
+            found,
+            f"The {_title(holder)} has the data: set its replica-priority above 0, or send it REPLICAOF NO ONE.",
+        )
     if found is Objection.NO_DATA and primary.is_down:
         return found, f"Start the primary.  If its data is gone for good, send SENTINEL FAILOVER {primary.name}."
     return found, see_there

@@ -20,6 +20,7 @@ class Information:
         #: The record of replication/history.py; and whether that rests only on the keys of files without one.
         self.lacks_data = False
         self.is_data_guessed = False
+        self.origin = b""
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
@@ -61,6 +62,8 @@ def read_information(text: bytes) -> Information:
             found.is_announced = value != b"0"
         elif name == b"replica_has_data":
             record = value
+        elif name == b"replica_data_origin":
+            found.origin = value[:40]
         elif name.startswith(b"problem") and value.startswith(b"kind=replica_over_limit,"):
             found.is_over_limit = True
         else:

@@ -265,6 +265,8 @@ class Instance:
         self.lacks_data = False
         #: It was found during a full sync, which it has not finished: its data may be that of another primary.
         self.is_new = False
+        #: Of a primary: the origins of the data that it has served, also before restarts and failovers.
+        self.origins: set[bytes] = set()
         self.is_over_limit = False
         self.primary_changed_ms: int = now_ms
         self.reconf = Reconfiguration.NONE

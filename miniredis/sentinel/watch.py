@@ -336,10 +336,14 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
                 replica.is_new = (host, port) in information.syncing
                 sentinel.event("notice", "+slave", replica)
                 sentinel.save()
-    history = (instance.primary or instance).sync.replication_id
-    if information.primary_link_up or information.sync.replication_id == history:
+    watched = instance.primary or instance
+    shares_history = information.sync.replication_id == watched.sync.replication_id
+    if information.primary_link_up or shares_history:
         instance.is_new = False
-    instance.lacks_data = information.lacks_data or (instance.is_new and information.is_data_guessed)
+    if shares_history:
+        watched.origins.add(information.origin)
+    has_other_data = bool(information.origin and watched.origins) and information.origin not in watched.origins
+    instance.lacks_data = information.lacks_data or has_other_data or (instance.is_new and information.is_data_guessed)
     instance.is_over_limit = information.is_over_limit
     if information.role == Role.REPLICA:
         _take_replication(instance, information, now_ms)

@@ -78,6 +78,7 @@ OWN_FIELDS: Final = (
     "forkless_longest_slice_usec",
     "problems",
     "replica_has_data",
+    "replica_data_origin",
 )
 
 #: Fields of INFO that came with Redis 8.

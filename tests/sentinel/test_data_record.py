@@ -85,6 +85,58 @@ async def test_a_new_replica_with_files_of_its_own_is_not_promoted_before_its_fi
     assert not stranger.is_primary
 
 
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+async def test_a_replica_of_other_data_is_not_promoted_before_its_first_sync(site, files):
+    settings, command = FILES[files]
+    primary = await site.start(repl_diskless_sync_delay=100)
+    other, stranger = await start_pair(site, **settings)
+    await restart(stranger, command)
+    assert stranger.figure("replica_data_origin") == other.figure("replica_data_origin") != ""
+    await stranger.run(f"REPLICAOF {primary.host} 6379")
+    await primary.shows(connected_slaves=1)
+    sentinel = await site.start_sentinel(primary)
+    primary.kill()
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    assert not stranger.is_primary
+
+
+async def test_an_emptied_server_is_passed_over_although_it_has_a_replica(site):
+    primary, emptied = await start_pair(site, replica_priority=1)
+    await primary.run("SET k v")
+    full = await site.start_replica(primary)
+    await site.start_sentinel(primary)
+    await restart(emptied, replicaof=None)
+    await site.start_replica(emptied)
+    primary.kill()
+    await full.shows(role="master")
+    await emptied.repeat("GET k", "b'v'", within_s=20)
+
+
+async def test_no_order_promotes_an_empty_replica_over_one_with_the_data(site):
+    primary, full = await start_pair(site, replica_priority=0)
+    await primary.run("SET k v")
+    emptied = await site.start_replica(primary)
+    sentinel = await site.start_sentinel(primary)
+    primary.kill()
+    await restart(emptied, replicaof=f"{primary.host} 6379")
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    assert "NOGOODSLAVE" in str(await sentinel.reply("SENTINEL FAILOVER m"))
+    assert await full.run("GET k") == b"v"
+
+
+async def test_the_record_of_a_log_outlasts_a_sync_that_has_emptied_only_the_memory(site):
+    primary, replica = await start_pair(site, **LOG)
+    await restart(replica)
+    await replica.shows(master_link_status="up")
+    primary.kill()
+    await replica.shows(master_link_status="down")
+    history = replica.service.replication.replication.history
+    history.is_whole = False
+    history.note_data(has_data=False)
+    await restart(replica)
+    assert replica.figure("replica_has_data") == "1"
+
+
 async def test_wait_counts_a_first_replica_only_when_it_has_acknowledged(site):
     primary = await site.start()
     await primary.run("SET k v")
