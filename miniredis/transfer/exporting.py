@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import codecs
 import os
+import shlex
 import shutil
 import sys
 from collections import defaultdict
@@ -118,7 +119,12 @@ def _run(options: argparse.Namespace) -> int:
                         options.file, writer.write if has_changed else partial(shutil.copyfileobj, written), mark
                     )
             writer.notes += same.notes()
-    lines = [f"Wrote {counted(writer.count, 'record')}.", *writer.notes]
+    lines = [f"Wrote {counted(writer.count, 'record')}."]
+    if options.file != "-" and prefix != prefix_of(options.file, None) and not is_like(options.like, "0.7"):
+        lines.append(f"An import gives the same keys only with --prefix {shlex.quote(prefix)}.")
+    lines += writer.notes
+    for index in export.with_synonyms:
+        lines.append(f"The file does not have the synonyms of the index; FT.SYNDUMP {shown(index)} lists them.")
     for name in export.vectors_written:
         lines.append(f"The vectors in {shown(name)} are lists of numbers: create the index before they are imported.")
     for language in export.languages:
@@ -161,6 +167,7 @@ class Export:
         self.fields = [field for index in indexes if not index.is_json for field in index.fields]
         #: The indexes that have its records.
         self.indexes = [each for each in indexes if database.number == 0 and each.documents]
+        self.with_synonyms = [each.name for each in self.indexes if _has_synonyms(database, each.name)]
         #: The type of each field that an index reads as a vector.
         self._vectors = {
             dotted(each.place): each.vector_type
@@ -274,6 +281,11 @@ class Export:
 
     def _leave_out(self, what: str, name: str) -> None:
         self.left_out.add(what, shown(self._prefix + name.encode()))
+
+
+def _has_synonyms(database: Database, index: bytes) -> bool:
+    reply = database.call("FT.SYNDUMP", index)
+    return isinstance(reply, list) and bool(reply)
 
 
 def _columns(hashes: list[list[bytes]]) -> dict[bytes, Sequence[bytes | None]]:

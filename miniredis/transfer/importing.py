@@ -10,8 +10,8 @@ import shlex
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, suppress
-from itertools import islice
-from typing import Any, Final
+from itertools import count, islice
+from typing import Any, Final, NamedTuple
 
 import redis
 
@@ -30,6 +30,8 @@ from miniredis.transfer.keys import (
     highest_number,
     id_columns,
     is_among,
+    key_columns,
+    other_id,
     repeated_ids,
     stored_id_columns,
     stored_records,
@@ -82,8 +84,15 @@ def main(words: Sequence[str], connect: Connect = databases.connect) -> int:
     return run_program(parser, lambda: _run(options, connect))
 
 
-def derived_index(file: str, *words: str) -> tuple[list[Field], bool]:
-    """The fields that --index would create for a file, and whether for JSON documents.  Raises TransferError."""
+class Derived(NamedTuple):
+    fields: list[Field]
+    is_json: bool
+    #: Whether the import has guessed another language than English.
+    has_language: bool
+
+
+def derived_index(file: str, *words: str) -> Derived:
+    """The index that --index would create for a file.  Raises TransferError."""
     options, notes = _parser().parse_intermixed_args([file, "--index", *words]), Notes(lambda text: None)
     with ExitStack() as stack:
         work = Import(open_source(options, notes, stack), None, options.prefix, options, notes, str, SchemaFile())
@@ -348,8 +357,10 @@ class Import:
             raise TransferError(
                 "--update needs IDs: name their column with --key, or add --row-keys if no row has moved"
             )
-        if self._options.update and self._database and self._key_column not in (None, KEY_COLUMN):
-            self._prove_keys(self._database, str(self._key_column))
+        if self._options.update and self._database and self._key_column != KEY_COLUMN:
+            if self._key_column is not None:
+                self._prove_keys(self._database, self._key_column)
+            self._refuse_other_keys(self._database)
         if needs_schema:
             schema = self._examine()
             if derives:
@@ -366,8 +377,8 @@ class Import:
         if self._key_column is None and self._first_number == 1 and (self._options.replace or self._options.update):
             self._tell_later_keys()
 
-    def derived_index(self) -> tuple[list[Field], bool]:
-        return self._derived, self._shaper.is_json
+    def derived_index(self) -> Derived:
+        return Derived(self._derived, self._shaper.is_json, has_language="LANGUAGE" in self._index_options[:1])
 
     def _numbered(self, number: int) -> str:
         return shown(b"%b%d" % (self._prefix, number))
@@ -389,6 +400,11 @@ class Import:
             self._key_column = chosen
             repeated = repeated_ids(chosen, self._source.ids(chosen), is_chosen=True)
             self._repeated = {self._prefix + each.encode("utf-8", "surrogatepass") for each in repeated}
+            if repeated and self._options.replace:
+                self._notes.add(
+                    f"{counted(len(repeated), 'ID')} in several rows, such as {shown(min(repeated))}: the last row"
+                    " replaces the others.  --update keeps the first one."
+                )
         elif not self._options.append and not self._options.row_keys:
             self._key_column = self._unique_id_column()
             if self._key_column == "_id.$oid":
@@ -404,6 +420,21 @@ class Import:
                 f"--update: {found}, so the stored keys do not come from that column, and nothing was changed."
                 f"  To update by it, import the whole table with --key {shlex.quote(column)} and another --prefix"
             )
+
+    def _refuse_other_keys(self, database: Database) -> None:
+        """The stored keys may come from another column of the file, which then must agree with the new ones."""
+        own, stored = self._key_column, key_columns(database, self._prefix)
+        others = set() if own in stored else stored & set(self._source.names)
+        for column in sorted(others) if own else id_columns(others):  # the numbers of rows may also be their ranks
+            numbers = map(str, count(1))
+            for (_, records), ids in self._source.batches(Findings(), self._shaper.is_json, own):
+                for record, name in zip(records, ids if own else numbers, strict=False):
+                    if other := other_id(record, column, name):
+                        raise TransferError(
+                            f"--update: the stored keys come from {shown(column)}, but the row with {shown(other)} in"
+                            f" it would change {shown(self._prefix + name.encode('utf-8', 'replace'))}, so nothing was"
+                            f" changed.  Give --key {shlex.quote(column)}"
+                        )
 
     def _unique_id_column(self) -> str | None:
         """A column with a gap or a repetition is passed over, unless the keys would be taken for its values."""

@@ -20,6 +20,7 @@ from miniredis.transfer.sorting import sorted_on_disk
 
 #: The first of these that tells the records apart gives the keys, in upper or lower case.  MongoDB writes `_id.$oid`.
 ID_COLUMNS: Final = (KEY_COLUMN, "id", "_id", "_id.$oid", "key", "uuid", "sku")
+PROVING_RECORDS: Final = 3
 REMEDY: Final = "name the column of the keys with --key, or number the records with --append"
 
 
@@ -125,6 +126,23 @@ def contradiction(database: Database, prefix: bytes, column: str, ids: Iterable[
                 return ""
             found = found or (f"{shown(key)} has {shown(other)} in {shown(column)}" if other else "")
     return found
+
+
+def key_columns(database: Database, prefix: bytes) -> set[str]:
+    """The columns that end the key of each of the first stored records.
+
+    With few records a count may do that by chance, so then only names such as `id` are taken.
+    """
+    with suppress(TransferError):  # an update needs no right to SCAN
+        keys = [*islice(database.keys(prefix), BATCH_RECORDS)]
+        found = [
+            {name for name, value in record.items() if str(value) == key[len(prefix) :].decode("utf-8", "replace")}
+            for key, record in zip(keys, stored_records(database, keys), strict=True)
+            if record
+        ]
+        common = set.intersection(*found) if found else set()
+        return common if len(found) >= PROVING_RECORDS else set(id_columns(common))
+    return set()
 
 
 def is_among(stored: Record, records: list[Record]) -> bool:

@@ -41,14 +41,16 @@ class Patcher:
             holder, member = holder_of(stored, name)
             path = steps_to(stored, name)
             value = row.get(name)
+            field = self._fields.get(name)
+            # An option gives the type of the elements, where an index reads those.
+            is_indexed_list = field is not None and field.place[-1] is None and isinstance(value, str)
+            may_change = cells[name] and (is_indexed_list or name not in self._fixed)
             if member not in holder:
                 path = self._indexed_path(name, stored) or path
-                field = self._fields.get(name)
-                if field and field.place == (*path, None) and cells[name] and name not in self._fixed:
+                if field and field.place == (*path, None) and may_change:
                     value = _like([Number(0)] if field.type == "NUMERIC" else [], value, str(cells[name]))
-            elif cells[name] and name not in self._fixed:
+            elif may_change:
                 typed = _like(holder[member], value, str(cells[name]))
-                field = self._fields.get(name)
                 if typed is not value and not (field and field.flaw(_nested(path, typed), is_json=True)):
                     value = typed
             if (value is not None or member in holder) and not _put(patch, path, value):

@@ -36,11 +36,15 @@ class SameIndex:
             self._separators[dotted(each.place)] += each.separator
         #: For each column of tags, those separators that its values have.
         self._used: dict[str, set[str]] = defaultdict(set)
+        #: The columns of tags with a value such as `["a"]`, which an import would store as `a`.
+        self._with_brackets: set[str] = set()
         self._derived: list[Field] = []
-        self._is_json = False
+        self._is_json = self._has_language = False
 
     def add(self, columns: Mapping[str, Sequence[Any]]) -> None:
         for name in columns.keys() & self._separators.keys():
+            if any(each.startswith("[") for each in columns[name] if isinstance(each, str)):
+                self._with_brackets.add(name)
             joined = "".join(each for each in columns[name] if isinstance(each, str))
             self._used[name].update(each for each in self._separators[name] if each in joined)
 
@@ -54,7 +58,9 @@ class SameIndex:
         derived = {dotted(each.place): each for each in self._derived}
         for wanted in index.fields:
             name = dotted(wanted.place)
-            if wanted.type in _TYPES and name in derived and not self._splits_alike(wanted, derived[name]):
+            if wanted.type not in _TYPES or name not in derived:
+                continue
+            if name in self._with_brackets or not self._splits_alike(wanted, derived[name]):
                 is_whole = wanted.type == "TAG" and wanted.separator != "," and "," in self._used[name]
                 needs.types[name] = Type.EXACT if is_whole and not index.is_json else _TYPES[wanted.type]
         # A type that some value does not fit would stop the import.
@@ -69,7 +75,7 @@ class SameIndex:
     def _derive(self, file: str, needs: Needs) -> bool:
         words = [f"--type={name}={each.value}" for name, each in needs.types.items()] + ["--as=json"] * needs.is_json
         try:
-            self._derived, self._is_json = derived_index(file, f"--prefix={self._prefix}", *words)
+            self._derived, self._is_json, self._has_language = derived_index(file, f"--prefix={self._prefix}", *words)
         except TransferError:
             self._derived = []
             return False
@@ -84,6 +90,8 @@ class SameIndex:
     def notes(self) -> list[str]:
         """Call `needs` first."""
         lines = []
+        if self._has_language and self._indexes[0].language == "english":
+            lines.append("An import would guess another language: import the file with --index --language english.")
         for index in self._indexes:
             if difference := self._difference(index):
                 command = " ".join(shlex.quote(word) if word.isprintable() else shown(word) for word in index.creation)

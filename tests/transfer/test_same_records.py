@@ -22,6 +22,41 @@ def test_an_update_stops_if_the_keys_are_not_from_its_column(desk, update, form)
     assert (desk.hashes() if form == "hash" else desk.documents()) == before
 
 
+@pytest.mark.parametrize(
+    ("stored", "keyed", "update", "words"),
+    [
+        ("sku", [], "id,sku,price\n1,3,31\n", []),
+        ("artno", ["--key", "artno"], "id,artno,price\n1,3,31\n", []),
+        ("id", [], "id,price\n3,31\n", ["--row-keys"]),
+    ],
+)
+def test_an_update_stops_if_the_keys_are_from_another_column(desk, stored, keyed, update, words):
+    desk.load(f"{stored},price\n1,10\n2,20\n3,30\n", *keyed)
+    before = desk.hashes()
+    assert desk.load(update, "--update", *words) == 2 and f"Give --key {stored}" in desk.output
+    assert desk.hashes() == before
+    assert desk.load(update, "--update", "--key", stored) == 0 and desk.hashes()["shop:3"]["price"] == "31"
+
+
+def test_an_indexed_list_stays_a_list_with_a_type(desk):
+    desk.load('{"id":1,"tags":["a","b"]}\n', "--index")
+    assert desk.load('id,tags\n1,"x,y"\n', "--update", "--as", "json", "--type", "tags=tag") == 0
+    assert desk.found("@tags:{y}") == ["shop:1"]
+
+
+def test_replace_reports_a_repeated_id(desk):
+    desk.load("handle,title\nshirt,Shirt\nshirt,\n", "--key", "handle", "--replace")
+    assert "1 ID in several rows, such as 'shirt'" in desk.output
+
+
+def test_an_export_names_the_prefix_the_language_and_the_synonyms(desk):
+    desk.client.execute_command("FT.CREATE shop PREFIX 1 shop: SCHEMA text TEXT tags TAG")
+    desk.client.execute_command("FT.SYNUPDATE shop 1 tea chai")
+    desk.client.hset("shop:1", mapping={"text": "我喜欢北京大学的咖啡我喜欢北京大学的咖啡", "tags": '["a"]'})
+    desk.export("copy.csv")
+    assert all(each in desk.output for each in ("--prefix shop:", "--language english", "SYNDUMP", "tags=tag"))
+
+
 @pytest.mark.parametrize("stored", [{"name": "Tea"}, {"id": "7", "name": "Tea"}, {"id": "shop:7"}])
 def test_an_update_needs_no_id_in_the_record(desk, stored):
     desk.client.hset("shop:7", mapping=stored)
