@@ -103,8 +103,8 @@ class DocumentTerms:
         has_stems = not field.no_stem and self._stemmer.segmenter is None
         for word, bare in reading.accented:
             if word not in self._stopwords:
-                is_stemmed = has_stems and min(len(word), len(bare)) >= self._settings.min_stemmed
-                for term in bare_terms(word, bare, self._stemmer, is_stemmed):
+                min_stemmed = self._settings.min_stemmed if has_stems else len(word) + 1
+                for term in bare_terms(word, bare, self._stemmer, min_stemmed):
                     _note(parts.several, parts.once, term, occurrence)
 
     def _add(self, words: list[bytes], field: Field, distance: int = 1) -> None:

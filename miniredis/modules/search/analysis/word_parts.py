@@ -161,18 +161,20 @@ def marked_as_bare(term: bytes) -> bytes:
     return STEM_MARK + BARE_MARK + term[1:] if term.startswith(STEM_MARK) else BARE_MARK + term
 
 
-def bare_terms(word: bytes, bare: bytes, stemmer: Stemmer, has_stems: bool) -> list[bytes]:
+def bare_terms(word: bytes, bare: bytes, stemmer: Stemmer, min_stemmed: int) -> list[bytes]:
     """The terms by which a word is found without its accents.
 
     A stemmer may treat both spellings differently, so there is the stem of each.  A plain text adds the frequencies
     of a stem and of the word that equals it, so no such pair is among these terms and the word's own.
     """
-    if not has_stems:
+    if len(word) < min_stemmed:
         return [BARE_MARK + bare]
     own = stemmer.marked_stem(word)
     if own[1:] == bare:
         return [BARE_MARK + BARE_MARK + bare]
     terms = [BARE_MARK + bare]
+    if len(bare) < min_stemmed:
+        return terms
     for stem in (without_accents(stemmer.marked_stem(bare)), without_accents(own)):
         if stem and stem != own and stem[1:] != bare and marked_as_bare(stem) not in terms:
             terms.append(marked_as_bare(stem))

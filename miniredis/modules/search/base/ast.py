@@ -62,8 +62,6 @@ class Forms(Word):
         self.overlapping: dict[bytes, int] = {}
         #: The forms of the word without its accents; None if it has none.
         self.bare: Forms | None = None
-        #: The share of the weight that a document gets for a form with other accents.
-        self.share_of_others: float = 0.0
 
     def add_disjoint(self, term: bytes, mask: int) -> None:
         self.disjoint[term] = self.disjoint.get(term, 0) | mask

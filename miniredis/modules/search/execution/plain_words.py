@@ -31,6 +31,8 @@ WORDS_AT_ONCE: Final = 20
 DOCUMENTS_AT_ONCE: Final = 300
 #: The share of a word's weight for its very spelling, where documents also have it with other accents.
 SPELLING_SHARE: Final = 0.1
+#: The share for its forms with any accents.  People leave them out in queries and in documents alike.
+ANY_ACCENTS_SHARE: Final = 0.85
 #: The scorers for which repeated words weigh more.
 BM25_SCORERS: Final = (Scorer.BM25_STANDARD, Scorer.BM25_NORM, Scorer.BM25_TANH)
 _WITHOUT_SCORES: Final = Similarity(Scorer.DOCSCORE, 1.0)
@@ -97,7 +99,7 @@ class PlainWords:
         forms.disjoint, forms.overlapping = word.disjoint, word.overlapping
         for term, mask in own.items():
             loose.add_overlapping(term, mask)
-        loose.weight = word.weight * word.share_of_others
+        loose.weight = word.weight * ANY_ACCENTS_SHARE
         forms.weight = word.weight - loose.weight
         if not any(term != word.text and self._is_present(term) for term in own):
             return [forms, loose]

@@ -26,8 +26,8 @@ class _Finder:
             term, bare = self.term_of(word), without_accents(word)
             if term is not None or bare == word:
                 return term
-            for has_stems in (False, True):
-                for term in bare_terms(word, bare, self._stemmer, has_stems):
+            for min_stemmed in (len(word) + 1, 0):  # in a field without stems, and with them
+                for term in bare_terms(word, bare, self._stemmer, min_stemmed):
                     if term in self._terms:
                         return term
         return None

@@ -52,6 +52,9 @@ def build_tree(parser: QueryParser, request: SearchRequest) -> Steps:
         error += b"; this query needs DIALECT 2"
     if error:
         raise ReplyError(error)
+    excluding_fields = request.in_fields if request.dialect >= 2 and parser.all_negations else None
+    if excluding_fields and (mistake := option_warning(parser.definition, excluding_fields, [])):
+        raise ReplyError(mistake)
     if parser.tolerated is not None:
         request.warn(parser.tolerated.error(parser.definition).message)
     for plain in parser.plain_texts:
@@ -104,7 +107,7 @@ def query_tree(text: bytes, definition: Definition, stopwords: frozenset[bytes],
     query = (text, request.dialect, request.is_verbatim, request.keeps_stopwords, request.language)
     # Parameters are part of the tree, and conditions and expanders change it.
     is_plain = len(text) <= MAX_CACHED_TEXT and not (request.parameters or request.conditions or request.expander)
-    if is_plain:
+    if is_plain and not (request.in_fields and b"-" in text):  # `build_tree` checks those fields
         known = definition.cached_tree(query)
         if known is not None:
             return known

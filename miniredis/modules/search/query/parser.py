@@ -110,6 +110,8 @@ class QueryParser(TokenReader):
         self._mistakes: list[Mistake] = []
         #: How many negations enclose the present token.
         self._negations: int = 0
+        #: How many negations have been read.
+        self.all_negations: int = 0
         #: The first mistake that is only a warning: beside a valid alternative, or on a field with NOINDEX.
         self.tolerated: Mistake | None = None
 
@@ -242,6 +244,7 @@ class QueryParser(TokenReader):
     def _term_within(self) -> Parsing:
         if self.take(b"-"):
             self._negations += 1
+            self.all_negations += 1
             child = yield from self._operand(b'-~"')
             self._negations -= 1
             return None if child is None else Not(child)
@@ -428,7 +431,7 @@ class QueryParser(TokenReader):
                 self._check_field(first, _field_type(condition))
                 return condition
         names = [unescape(token.text) for token in tokens]
-        known = len(self._mistakes)
+        known, negations = len(self._mistakes), self.all_negations
         mask = 0
         for at, token in enumerate(tokens):
             if self._check_field(token, FieldType.TEXT):
@@ -439,6 +442,11 @@ class QueryParser(TokenReader):
         self.in_text = True
         node = yield from (self._term() if self.dialect >= 2 else self._old_alternatives())
         self.in_text = was_in_text
+        if self.all_negations > negations:  # `@titel:-fox` excludes as little as `-@titel:fox`
+            self._negations += 1
+            for token in tokens:
+                self._check_field(token, FieldType.TEXT)
+            self._negations -= 1
         if node is not None:
             self._demand_empty_texts(node, names)
             node.restrict(mask)

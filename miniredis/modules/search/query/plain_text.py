@@ -29,9 +29,6 @@ from miniredis.modules.search.query.expansion import EVERY_KIND, SOUNDS, STEMS, 
 WORDS_AT_ONCE: Final = 100
 #: What a function word counts.  Questions have many of them and documents few, so their IDF overrates them.
 FUNCTION_WORD_WEIGHT: Final = 0.1
-#: What a form with other accents counts, in a text that has accents and in one that was typed without any.
-OTHER_ACCENTS_SHARE: Final = 0.3
-ANY_ACCENTS_SHARE: Final = 0.85
 #: An abbreviation such as "U.S.", which documents also write without the stops.
 _dotted: Final = re.compile(rb"(?<![\w.])[A-Za-z](?:\.[A-Za-z]\b)+")
 #: The value of `expander` with which words have no other forms.
@@ -63,7 +60,6 @@ class PlainAnalysis:
                 self._phonetic |= node.mask & 1 << field.text_number
         self._has_stems = expander in (EVERY_KIND, STEMS) and self._stemmed != 0
         self._by_stem: dict[bytes, Forms] = {}
-        self._has_accents = False
 
     def run(self) -> Steps:
         """Raises an error reply."""
@@ -79,8 +75,6 @@ class PlainAnalysis:
                     yield
             at = end
             yield
-        for forms in self._by_stem.values():
-            forms.share_of_others = OTHER_ACCENTS_SHARE if self._has_accents else ANY_ACCENTS_SHARE
 
     def _weighted_words(self, text: bytes) -> list[tuple[bytes, float]]:
         joined = [each.replace(b".", b"").lower() for each in _dotted.findall(text)] if b"." in text else []
@@ -94,6 +88,7 @@ class PlainAnalysis:
         # Capitals make an abbreviation of "US" or "WHO", and a number of the "I" in "World War I".
         is_mixed = not text.isupper() or len(words) == 1
         capitals = {each.lower() for each in written_words(text) if each.isupper()} if is_mixed else set()
+        capitals.update(each[at : at + 1] for each in joined for at in range(len(each)))
         found: list[tuple[bytes, float]] = []
         follows_topic = False
         for word in words:
@@ -123,13 +118,15 @@ class PlainAnalysis:
     def _add_word(self, word: bytes, weight: float) -> None:
         segmenter = self._stemmer.segmenter
         simplified = word if segmenter is None else segmenter.simplified(word)
-        if word in self._stopwords or simplified in self._stopwords:
-            return
         mask = self._node.mask
+        if word in self._stopwords or simplified in self._stopwords:
+            # The default stopwords are English, so in another language this may be a word without its accents.
+            if self._language != b"english" and self._definition.stopwords is None and segmenter is None:
+                self._alone(word, weight, mask)
+            return
         forms = self._with_stem(word, weight) if segmenter is None else self._alone(simplified, weight, mask)
         forms.add_overlapping(word, mask)
         bare = without_accents(word)
-        self._has_accents = self._has_accents or bare != word
         # The Turkish stemmer adds accents.
         if bare != word or (self._language == b"turkish" and self._has_stems):
             self._add_bare(forms, word, bare)

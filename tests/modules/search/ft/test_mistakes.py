@@ -138,10 +138,18 @@ def test_phonetics_are_not_demanded_after_a_sign_or_before_knn(client: MemoryCli
         "cable | @kgs!=1",
         "-@rank>1",
         "cable | -ismissing(@x)",
+        "cable | @titel:-one",
+        "cable | @state:(-draft)",
+        "@note:(-cable)",
     ],
 )
 def test_a_faulty_condition_under_a_negation_is_refused(client: MemoryClient, query: str) -> None:
     assert ask(client, f"FT.SEARCH i '{query}' {OPTIONS}").startswith("SEARCH_SYNTAX ")
+
+
+def test_a_faulty_name_in_infields_is_refused_with_a_negation(client: MemoryClient) -> None:
+    ask(client, "FT.SEARCH i -cable DIALECT 2")  # its tree is cached
+    assert "INFIELDS has no TEXT field" in ask(client, "FT.SEARCH i -cable INFIELDS 1 titel DIALECT 2")
 
 
 def test_a_fraction_as_an_attribute(client: MemoryClient) -> None:

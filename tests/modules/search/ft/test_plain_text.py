@@ -304,6 +304,8 @@ def test_a_part_of_a_word_ranks_like_a_word(weight: int) -> None:
         ("french", "côté", "côte"),
         ("french", "Œuvres", "oeuvre"),
         ("german", "schön", "schon"),
+        ("german", "Bär", "Bar"),
+        ("spanish", "día", "dia"),
         ("german", "Straße", "STRASSE"),
         ("spanish", "papá", "papa"),
         ("turkish", "İlaçlar", "ilac"),
@@ -347,6 +349,10 @@ def test_forms_of_one_word_score_the_same(language: str, forms: list[str]) -> No
         assert (len(found), len(set(found.values()))) == (len(forms), 1), text
 
 
+def test_an_english_stopword_finds_an_accented_word_of_another_language() -> None:
+    assert list(scores(indexed("LANGUAGE french SCHEMA t TEXT", "thé vert", "the end"), "the")) == ["0"]
+
+
 def test_an_emoji_alone_finds_itself() -> None:
     assert list(scores(indexed("SCHEMA t TEXT", "good 🍕", "good \u2014"), "🍕 \u2014")) == ["0"]
 
@@ -356,6 +362,7 @@ def test_an_emoji_alone_finds_itself() -> None:
     [
         *[(text, text.split()[-1], True) for text in ("vitamin D", "model s", "size M", "War I", "in the US", "Don")],
         ("the U.S. army", "us", True),
+        ("U.S.A.", "s", True),
         *[(text, "t", False) for text in ("it doesn't", "won\u2019t")],
         *[("the lamp's", "s", False), ("can I", "i", False), ("TELL US", "us", False), ("I don't", "don", False)],
     ],
