@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import importlib
 import sys
-from importlib.util import find_spec, module_from_spec
-from types import ModuleType
+from importlib.machinery import SourceFileLoader, SourcelessFileLoader
+from importlib.util import find_spec, module_from_spec, spec_from_file_location
 from typing import TYPE_CHECKING, Any
 
 __all__ = ["CLOCK_THREAD", "clock", "steady_wall_ns", "untouched"]
@@ -25,17 +25,16 @@ def untouched(name: str) -> Any:
     loader: Any = found and found.loader
     if found is None or loader is None:
         return present
-    copy: ModuleType = module_from_spec(found)
-    if (code := loader.get_code(name)) is None:  # it is written in C
-        loader.exec_module(copy)
+    if not isinstance(loader, SourceFileLoader | SourcelessFileLoader):  # such as a module in C
+        loader.exec_module(copy := module_from_spec(found))
         return copy
     # Its code may look for itself in `sys.modules`.  Under the usual name, other threads would import the copy.
-    copy.__name__ = f"{name}_{id(copy)}"
-    sys.modules[copy.__name__] = copy
+    renamed: Any = spec_from_file_location(f"{name}_{id(found)}", found.origin)
+    copy = sys.modules[renamed.name] = module_from_spec(renamed)
     try:
-        exec(code, vars(copy))
+        renamed.loader.exec_module(copy)
     finally:
-        del sys.modules[copy.__name__]
+        del sys.modules[renamed.name]
     return copy
 
 

@@ -21,6 +21,7 @@ The messages are named tuples, since the import of `dataclasses` would delay the
 from __future__ import annotations
 
 import json
+import os
 import socket
 from collections.abc import Sequence
 from typing import Final, NamedTuple, TypeVar
@@ -30,6 +31,8 @@ from miniredis.data_folder.folder import Directives
 from miniredis.embedded.tcp_port import TcpPort, close_all, received_port
 from miniredis.operating_system import unpatched
 
+#: The folder that has the package, even if the application changes its current folder or `sys.path` later.
+ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 MAX_MESSAGE_BYTES: Final = 1 << 20
 READ_BYTES: Final = 1 << 16
 #: The beginning of the refusal of keywords that a new server might accept.  It is the same in all releases.

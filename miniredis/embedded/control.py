@@ -10,8 +10,7 @@ from typing import Final
 from miniredis import operating_system
 from miniredis.data_folder.folder import Folder
 from miniredis.embedded import channel
-from miniredis.embedded.channel import Greeting, Welcome
-from miniredis.embedded.launch import ROOT
+from miniredis.embedded.channel import ROOT, Greeting, Welcome
 from miniredis.embedded.sockets import CONTROL, Sockets
 from miniredis.embedded.tcp_port import LOOPBACK
 from miniredis.operating_system import Feature, unpatched

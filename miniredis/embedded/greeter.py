@@ -8,9 +8,9 @@ from typing import Final
 
 from miniredis.data_folder.folder import LOG_FILE, Folder
 from miniredis.embedded import channel, control
-from miniredis.embedded.channel import Greeting, Launch, Welcome
+from miniredis.embedded.channel import ROOT, Greeting, Launch, Welcome
 from miniredis.embedded.errors import OpenError
-from miniredis.embedded.launch import ROOT, start_server
+from miniredis.embedded.launch import start_server
 from miniredis.embedded.sockets import Sockets
 from miniredis.embedded.tcp_port import TcpPort
 

@@ -14,6 +14,7 @@ from typing import Final
 
 from miniredis.data_folder.folder import Folder
 from miniredis.embedded import channel
+from miniredis.embedded.channel import ROOT
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.threads import warn_later
 from miniredis.operating_system.orphans import Orphan
@@ -21,8 +22,6 @@ from miniredis.operating_system.orphans import Orphan
 SERVER_MODULE: Final = "miniredis.app.folder_server"
 #: The environment variables that the server does not get: they are meant only for the application's interpreter.
 NOT_INHERITED: Final = ("PYTHONINSPECT", "PYTHONWARNINGS", "PYTHONDEVMODE", "PYTHONTRACEMALLOC", "PYTHONVERBOSE")
-#: The folder that has the package, even if the application changes its current folder or `sys.path` later.
-ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 
 def start_server(folder: Folder, launch: channel.Launch, older: socket.socket | None = None) -> bool:

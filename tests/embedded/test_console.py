@@ -68,8 +68,8 @@ def test_only_the_link_opens_the_console_of_a_folder_in_use(tmp_path: Path) -> N
 def test_mistakes_are_named_and_make_no_folder(shared: miniredis.Database, tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         for words, cause in (
-            (["missing"], "it does not exist"),
-            (["."], "there is no database in it"),
+            (["missing"], "there is no folder missing"),
+            (["."], "there is no database in ."),
             (["redis://:secret@localhost:1"], "started with --web-port"),
             ([shared.path, "--port", str(taken.getsockname()[1])], "already in use"),
         ):

@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Callable
 
-from miniredis.embedded.launch import ROOT
+from miniredis.embedded.channel import ROOT
 
 
 def has_package(root: str) -> bool:
