@@ -124,17 +124,17 @@ async def test_no_order_promotes_an_empty_replica_over_one_with_the_data(site):
     assert await full.run("GET k") == b"v"
 
 
-async def test_the_record_of_a_log_outlasts_a_sync_that_has_emptied_only_the_memory(site):
+@pytest.mark.parametrize(("command", "record"), [("PING", "1"), ("BGREWRITEAOF", "0")])
+async def test_the_record_of_a_log_outlasts_a_sync_that_has_emptied_only_the_memory(site, command, record):
     primary, replica = await start_pair(site, **LOG)
-    await restart(replica)
-    await replica.shows(master_link_status="up")
+    await site.sleep(0.5)
     primary.kill()
     await replica.shows(master_link_status="down")
     history = replica.service.replication.replication.history
     history.is_whole = False
     history.note_data(has_data=False)
-    await restart(replica)
-    assert replica.figure("replica_has_data") == "1"
+    await restart(replica, command)
+    assert replica.figure("replica_has_data") == record
 
 
 async def test_wait_counts_a_first_replica_only_when_it_has_acknowledged(site):
