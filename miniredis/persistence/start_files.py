@@ -38,6 +38,7 @@ from miniredis.config.config import Config
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import PRIVATE_FOLDER, SYNCED_NOTE, Folder
+from miniredis.data_folder.names import HISTORY
 from miniredis.data_folder.settings import (
     LIMITS,
     NEED_LOG,
@@ -126,11 +127,12 @@ class StartFiles:
         return files
 
     def has_lost_log(self) -> bool:
-        """Whether the private files of `miniredis.open` tell of a log that is wanted, but has no manifest any more."""
+        """Whether a history or the files of `miniredis.open` tell of a log that is wanted, but has no manifest now."""
         config = self._config
         if self.is_preloaded or not config.flag("appendonly") or self.disk.exists(self.log_files.manifest_path()):
             return False
-        return self.disk.exists(Folder(config.string("dir"), self.disk).file(SYNCED_NOTE))
+        signs = Folder(config.string("dir"), self.disk).file(SYNCED_NOTE), self.log_files.folder() + HISTORY
+        return any(map(self.disk.exists, signs))
 
     def _newest(self) -> list[LoadedFile]:
         preloaded = self._config.string("preload-file")

@@ -156,6 +156,12 @@ def test_a_stop_without_new_writes_leaves_the_manifest_alone(written: Written) -
     assert written.file(".manifest").stat().st_ino == before.st_ino
 
 
+def test_a_history_tells_of_a_lost_log(tmp_path: Path) -> None:
+    (tmp_path / "appendonlydir.history").mkdir()
+    server = DiskServer(tmp_path, appendonly="yes").load()
+    assert [each.kind.name for each in server.engine.problems.listed()] == ["lost_log"]
+
+
 @pytest.mark.parametrize("had_log", [False, True])
 def test_a_folder_that_has_lost_its_log_says_so(tmp_path: Path, had_log: bool) -> None:
     (tmp_path / ".miniredis").mkdir()

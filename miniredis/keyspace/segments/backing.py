@@ -444,6 +444,9 @@ class TableBacking(SegmentSet):
     def adopt(self, table: Table, segment: Segment, keys: KeyList, is_merge: bool, cools: bool) -> Iterator[None]:
         return self._adopt(table, segment, keys, is_merge, cools)
 
+    def retimed_bytes(self) -> int:
+        return self.expiries.recorded_bytes
+
     def before_copy(self, entry: Entry) -> None:
         if self.expiries.recorded.size() > 0:
             set_expiry(entry, self.expiries.recorded.peek(entry.key))

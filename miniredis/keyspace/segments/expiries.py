@@ -1,7 +1,7 @@
 """Expiries that differ from those in the records of their values, so that EXPIRE neither reads nor writes a value.
 
 A checkpoint writes a *retiming* for such a key: a record PEXPIREAT or PERSIST.  It is dead when the key gets any later
-record.  A merge that copies the value gives the copy that expiry.
+record.  A merge that copies the value gives the copy that expiry, so retimings are waste.
 """
 
 from __future__ import annotations
@@ -31,6 +31,8 @@ class Expiries:
         self.unsaved = Table()
         #: Key -> the address of its retiming without the location, followed by the expiry.
         self.recorded = Table()
+        #: What these retimings take on disk.
+        self.recorded_bytes: int = 0
 
     def is_empty(self) -> bool:
         return self.unsaved.size() == 0 and self.recorded.size() == 0
@@ -53,6 +55,7 @@ class Expiries:
             segment.bury(address)
             return
         segment.states[record_of(address)] = FIRST_KIND + address[LOCATION]
+        self.recorded_bytes += int(segment.overhead)
         self.recorded.set(key, address[:LOCATION] + time)
         if self.unsaved.peek(key) == time:
             self.unsaved.discard(key)
@@ -61,7 +64,9 @@ class Expiries:
         """Mark the retiming of a key as dead, because the key has a later record.  Returns whether it had one."""
         found = self.recorded.pop(key) if self.recorded.size() > 0 else None
         if isinstance(found, bytes):
-            self._all_segments[slot_of(found)].bury(found[:LOCATION].ljust(ADDRESS_BYTES, b"\0"))
+            segment = self._all_segments[slot_of(found)]
+            segment.bury(found[:LOCATION].ljust(ADDRESS_BYTES, b"\0"))
+            self.recorded_bytes -= int(segment.overhead)
         return found is not None
 
     def _order(self, address: bytes) -> int:

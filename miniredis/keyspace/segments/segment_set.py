@@ -36,6 +36,10 @@ class SegmentSet(Backing):
         """Begin to use a segment that was just written.  The caller must run the iterator to its end."""
         raise NotImplementedError
 
+    def retimed_bytes(self) -> int:
+        """The bytes of the retimings that are not dead; see expiries.py."""
+        return 0
+
     def before_copy(self, entry: Entry) -> None:
         """Called before a merge copies a record.  An override may still change the entry."""
 

@@ -46,6 +46,22 @@ def test_edits_of_data_of_constant_size_are_neither_refused_nor_evicted(folder, 
     assert folder.recover().call("DBSIZE") == HASHES
 
 
+def test_renewed_expiries_are_waste_within_its_bound(folder):
+    server, keys = folder.start(hot_memory="200kb"), [b"%0300d" % number for number in range(3000)]
+    server.order(*[["SET", key, "v", "EX", 9999] for key in keys])
+    server.rewrite()
+    data = sizes(server)[0]
+    for first in range(0, len(keys), 300):
+        server.order(*[["EXPIRE", key, 20_000] for key in keys[first : first + 300]])
+        server.checkpoint()
+        server.rest()
+        assert server.segment_bytes() < 1.6 * data
+        assert server.segment_bytes() == pytest.approx(sum(sizes(server)), rel=0.02)
+    server.rewrite()
+    assert server.segment_bytes() < 1.05 * data
+    assert folder.recover().call(f"TTL {keys[0].decode()}") > 10_000
+
+
 def test_patches_and_dead_records_share_one_bound_also_without_maxdisk(folder):
     server = filled(folder)
     server.fill(strings := [b"s%d" % number for number in range(100)])
