@@ -57,7 +57,6 @@ MOVED = {
     "sentinel": "replication.html#sentinel",
     "server-reference": "manual.html",
     "simulation": "development.html#simulation",
-    "sizing": "disk.html#sizing",
     "synchronous": "replication.html#synchronous",
     "synchronous-reference": "replication.html#synchronous-limits",
     "tricks": "development.html#tricks",

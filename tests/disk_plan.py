@@ -1,4 +1,4 @@
-"""The formula of docs/disk.rst for the disk that a folder needs with hot-memory or maxdisk."""
+"""The formula of docs/sizing.rst for the disk that a folder needs with hot-memory or maxdisk."""
 
 from miniredis.keyspace.segments import merging, output
 from miniredis.persistence.checkpoints import policy, reserve

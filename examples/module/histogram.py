@@ -1,6 +1,6 @@
 """A type of value of our own: how often numbers of which size came, in little memory, with percentiles.
 
-    miniredis-server --loadmodule histogram
+    miniredis-server --loadmodule examples/module/histogram.py
 
     HIST.ADD key number [number ...]     counts them; how many there are now
     HIST.PERCENTILE key percent          below which so many of them are, within a tenth; nil for no key

@@ -12,7 +12,7 @@ KEYS, VALUE_BYTES = 100, 20_000
 
 
 def test_the_manual_has_the_formula_of_the_tests():
-    text = (Path(__file__).parents[3] / "docs" / "disk.rst").read_text()
+    text = (Path(__file__).parents[3] / "docs" / "sizing.rst").read_text()
     terms = f"{disk_plan.DATA_FACTOR} * data + {disk_plan.CHANGES_FACTOR} * changes + {disk_plan.LOG_FACTOR} * "
     assert f"{terms}auto-aof-rewrite-min-size + {disk_plan.FIXED_MB} MB" in text
     assert disk_plan.fixed_bytes() + disk_plan.free_bytes() <= disk_plan.FIXED_MB << 20
