@@ -9,6 +9,11 @@
 
 #include <Python.h>
 
+#if PY_VERSION_HEX >= 0x030C0000
+_Static_assert(_PyLong_NON_SIZE_BITS == 3 && _PyLong_SIGN_MASK == 3, "digits_of reads the tag of an integer");
+#endif
+_Static_assert(2 * PyLong_SHIFT < 63, "overwrite_integer shifts 64 bits by two digits");
+
 /* The digits of a Python integer, the lowest first, and their number, which is negative if the integer is. */
 static inline const digit *
 digits_of(PyObject *number, Py_ssize_t *count)

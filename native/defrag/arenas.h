@@ -24,6 +24,8 @@ typedef struct {
     unsigned arena, size_class, next_offset, last_offset;
 } Pool;
 
+_Static_assert(!KNOWS_POOLS || sizeof(Pool) == 48, "the first block of a pool follows a header of 48 bytes");
+
 static char **arenas; /* those that were mapped here */
 static size_t arena_count;
 
