@@ -100,6 +100,7 @@ def _run(options: argparse.Namespace) -> int:
             same = SameIndex(export.indexes, prefix)
             for page in export.pages():
                 same.add(page.fields)
+                same.add_cells(page.documents if isinstance(writer, TableWriter) else ())
                 writer.add(page)
                 bar.update(len(page.names))
         if not writer.count and not (writer.is_plain and export.left_out.total()):

@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 from miniredis.transfer.columns import Type
 from miniredis.transfer.importing import derived_index
 from miniredis.transfer.indexes import Field, Index, dotted
+from miniredis.transfer.records import Record, value_of
 from miniredis.transfer.report import TransferError, shown
 
 _TYPES: Final = {"NUMERIC": Type.NUMBER, "TEXT": Type.TEXT, "TAG": Type.TAG, "GEO": Type.GEO}
@@ -38,6 +39,9 @@ class SameIndex:
         self._used: dict[str, set[str]] = defaultdict(set)
         #: The columns of tags with a value such as `["a"]`, which an import would store as `a`.
         self._with_brackets: set[str] = set()
+        #: The members that an index reads whole, such as `$.tags`, and those of them that have a list.
+        self._members = {dotted(each.place) for index in indexes for each in index.fields if each.place[-1] is not None}
+        self._with_lists: set[str] = set()
         self._derived: list[Field] = []
         self._is_json = self._has_language = False
 
@@ -47,6 +51,12 @@ class SameIndex:
                 self._with_brackets.add(name)
             joined = "".join(each for each in columns[name] if isinstance(each, str))
             self._used[name].update(each for each in self._separators[name] if each in joined)
+
+    def add_cells(self, documents: Sequence[Record | None]) -> None:
+        """For JSON documents that become rows.  An import would take the cell of such a list for one text."""
+        for name in self._members - self._with_lists:
+            if any(isinstance(value_of(each, name), list) for each in documents if each):
+                self._with_lists.add(name)
 
     def needs(self, file: str) -> Needs:
         """Those for the first index; none if they would not help."""
@@ -60,13 +70,15 @@ class SameIndex:
             name = dotted(wanted.place)
             if wanted.type not in _TYPES or name not in derived:
                 continue
-            if name in self._with_brackets or not self._splits_alike(wanted, derived[name]):
+            if name in self._with_lists:
+                needs.types[name] = Type.JSON
+            elif name in self._with_brackets or not self._splits_alike(wanted, derived[name]):
                 is_whole = wanted.type == "TAG" and wanted.separator != "," and "," in self._used[name]
                 needs.types[name] = Type.EXACT if is_whole and not index.is_json else _TYPES[wanted.type]
         # A type that some value does not fit would stop the import.
         if needs.types and not self._derive(file, needs):
             fitting: dict[str, Type] = {
-                name: each for name, each in needs.types.items() if each not in (Type.NUMBER, Type.GEO)
+                name: each for name, each in needs.types.items() if each not in (Type.NUMBER, Type.GEO, Type.JSON)
             }
             needs = Needs(fitting, needs.is_json)
             self._derive(file, needs)

@@ -44,6 +44,15 @@ def test_an_indexed_list_stays_a_list_with_a_type(desk):
     assert desk.found("@tags:{y}") == ["shop:1"]
 
 
+def test_a_list_that_an_index_reads_whole_comes_back_from_a_table(desk):
+    desk.client.execute_command("FT.CREATE shop ON JSON PREFIX 1 shop: SCHEMA $.tags AS tags TAG")
+    desk.client.execute_command("JSON.SET", "shop:1", "$", '{"id":1,"tags":["a","b"]}')
+    desk.export("shop.csv")
+    words = shlex.split(re.search(r"import the file with (.*)\.", desk.output)[1])
+    desk.client.delete("shop:1")
+    assert desk.run(importing, "shop.csv", *words) == 0 and desk.found("@tags:{b}") == ["shop:1"]
+
+
 def test_replace_reports_a_repeated_id(desk):
     desk.load("handle,title\nshirt,Shirt\nshirt,\n", "--key", "handle", "--replace")
     assert "1 ID in several rows, such as 'shirt'" in desk.output
