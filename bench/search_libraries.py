@@ -5,6 +5,9 @@ of some rounds counts.  The queries of a row differ, and are more than the serve
 query, stem, rank by BM25, count all matches and return the ten best without their fields.  The graphs have the same M
 and ef.  faiss gets a filter as a bitmap, which numpy computes for each query, and compares all allowed vectors if the
 server does.  `{port}` and `{dir}` in the command are replaced.
+
+The data has two shapes.  "prose": short documents of real sentences, and vectors in clusters.  "zipf": long documents
+whose words follow Zipf's law, and long vectors with few hidden dimensions, like those of a language model.
 """
 
 from __future__ import annotations
@@ -18,6 +21,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from itertools import accumulate
 from pathlib import Path
 from statistics import geometric_mean
 from typing import Any
@@ -39,7 +43,9 @@ PIPELINE = 50
 ROUNDS = 3
 WANTED = 10
 SENTENCES_OF_DOCUMENT = 4
-LINKS, EF_CONSTRUCTION, EF = 16, 100, 64
+LINKS, EF_CONSTRUCTION = 16, 100
+EF_OF_SHAPE = {"prose": 64, "zipf": 60}
+ZIPF_DOCUMENTS, ZIPF_WORDS, ZIPF_VOCABULARY, ZIPF_DIMENSION, HIDDEN_DIMENSIONS = 30_000, 80, 20_000, 384, 24
 SHARES = (0.001, 0.01, 0.05, 0.2, 0.5, 0.9)
 OPTIONS = command("NOCONTENT DIALECT 2 TIMEOUT 0")
 #: Name of a row -> the number of words, and what joins them for miniredis and for tantivy.
@@ -88,9 +94,30 @@ def measure(server: Server, commands: list[Command], calls: list[Callable[[], An
     return sum(ours.values()) / QUERIES, sum(theirs.values()) / QUERIES, replies, results
 
 
-def compare_texts(server: Server, count: int, options: argparse.Namespace) -> Iterator[Row]:
-    chance, sentences = random.Random(1), [" ".join(words) for words in sentences_of(options.prose)]
-    texts = [" ".join(chance.sample(sentences, SENTENCES_OF_DOCUMENT)) for _ in range(count)]
+def dimension_of(shape: str, options: argparse.Namespace) -> int:
+    return int(options.dimension) if shape == "prose" else ZIPF_DIMENSION
+
+
+def texts_of(shape: str, count: int, options: argparse.Namespace, chance: random.Random) -> list[str]:
+    if shape == "prose":
+        sentences = [" ".join(words) for words in sentences_of(options.prose)]
+        return [" ".join(chance.sample(sentences, SENTENCES_OF_DOCUMENT)) for _ in range(count)]
+    words = [f"w{rank}" for rank in range(ZIPF_VOCABULARY)]
+    weights = list(accumulate(1 / (rank + 1) for rank in range(ZIPF_VOCABULARY)))
+    return [" ".join(chance.choices(words, cum_weights=weights, k=ZIPF_WORDS)) for _ in range(count)]
+
+
+def points_of(shape: str, count: int, dimension: int, chance: np.random.Generator) -> Any:
+    if shape == "prose":
+        centres = chance.standard_normal((200, dimension), np.float32)
+        return chance.choice(centres, count) + chance.standard_normal((count, dimension), np.float32)
+    hidden = chance.standard_normal((count, HIDDEN_DIMENSIONS), np.float32)
+    return hidden @ chance.standard_normal((HIDDEN_DIMENSIONS, dimension), np.float32)
+
+
+def compare_texts(server: Server, shape: str, count: int, options: argparse.Namespace) -> Iterator[Row]:
+    chance = random.Random(1)
+    texts = texts_of(shape, count, options, chance)
     run(server, [command("FT.CREATE texts PREFIX 1 text: SCHEMA body TEXT")])
     run(server, [[b"HSET", b"text:%d" % number, b"body", text.encode()] for number, text in enumerate(texts)])
     index = tantivy.Index(tantivy.SchemaBuilder().add_text_field("body", tokenizer_name="en_stem").build())
@@ -116,17 +143,16 @@ def compare_texts(server: Server, count: int, options: argparse.Namespace) -> It
         yield name, ours, theirs, f"matches {matches // QUERIES:,} and {sum(totals) // QUERIES:,}"
 
 
-def compare_vectors(server: Server, count: int, options: argparse.Namespace) -> Iterator[Row]:
-    chance, dimension = np.random.default_rng(1), options.dimension
-    centres = chance.standard_normal((200, dimension), np.float32)
-    points = chance.choice(centres, count + QUERIES) + chance.standard_normal((count + QUERIES, dimension), np.float32)
+def compare_vectors(server: Server, shape: str, count: int, options: argparse.Namespace) -> Iterator[Row]:
+    chance, dimension, ef = np.random.default_rng(1), dimension_of(shape, options), EF_OF_SHAPE[shape]
+    points = points_of(shape, count + QUERIES, dimension, chance)
     vectors, queries, ranks = points[:count], points[count:, None], chance.permutation(count).astype(np.int32)
     field = f"HNSW 10 TYPE FLOAT32 DIM {dimension} DISTANCE_METRIC L2 M {LINKS} EF_CONSTRUCTION {EF_CONSTRUCTION}"
     run(server, [command(f"FT.CREATE points PREFIX 1 point: SCHEMA rank NUMERIC v VECTOR {field}")])
     writes = [[b"HSET", b"point:%d" % n, b"rank", b"%d" % ranks[n], b"v", vectors[n].tobytes()] for n in range(count)]
     faiss.omp_set_num_threads(1)
     graph = faiss.IndexHNSWFlat(dimension, LINKS)
-    graph.hnsw.efConstruction, graph.hnsw.efSearch = EF_CONSTRUCTION, EF
+    graph.hnsw.efConstruction, graph.hnsw.efSearch = EF_CONSTRUCTION, ef
     with ThreadPoolExecutor(1) as pool:  # building the two graphs takes most of the time
         loading = pool.submit(run, server, writes)
         graph.add(vectors)
@@ -137,7 +163,7 @@ def compare_vectors(server: Server, count: int, options: argparse.Namespace) -> 
         if size == count:
             return index.search(query, WANTED)[1][0]
         bits = np.packbits((ranks >= low) & (ranks < low + size), bitorder="little")
-        parameters = faiss.SearchParametersHNSW(sel=faiss.IDSelectorBitmap(bits), efSearch=EF)
+        parameters = faiss.SearchParametersHNSW(sel=faiss.IDSelectorBitmap(bits), efSearch=ef)
         return index.search(query, WANTED, params=parameters)[1][0]
 
     for share in (1, *SHARES):
@@ -145,7 +171,7 @@ def compare_vectors(server: Server, count: int, options: argparse.Namespace) -> 
         cases = [(query, int(chance.integers(count - size + 1)), size) for query in queries]
         commands = []
         for query, low, _ in cases:
-            text = ("*" if share == 1 else f"@rank:[{low} ({low + size}]") + f"=>[KNN {WANTED} @v $q EF_RUNTIME {EF}]"
+            text = ("*" if share == 1 else f"@rank:[{low} ({low + size}]") + f"=>[KNN {WANTED} @v $q EF_RUNTIME {ef}]"
             commands.append([b"FT.SEARCH", b"points", text.encode(), *OPTIONS, b"PARAMS", b"2", b"q", query.tobytes()])
         calls = [partial(search, flat if share < SMALL_SHARE else graph, *case) for case in cases]
         ours, theirs, replies, results = measure(server, commands, calls)
@@ -169,18 +195,19 @@ def table_of(rows: list[Row]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True, help="command of the server to measure")
-    parser.add_argument("--sizes", type=int, nargs="+", default=[50_000, 500_000], help="numbers of documents")
+    parser.add_argument("--sizes", type=int, nargs="*", default=[50_000, 500_000], help="documents of prose")
     parser.add_argument("--prose", type=Path, nargs="+", default=[], help="English text files to draw sentences from")
     parser.add_argument("--dimension", type=int, default=128)
     parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
     options = parse_options(parser, sizes=[50_000])
     parts = []
-    for count in options.sizes:
+    for shape, count in [*(("prose", size) for size in options.sizes), ("zipf", ZIPF_DOCUMENTS)]:
         rows: list[Row] = []
         for compare in (compare_texts, compare_vectors):
             with started("miniredis", options.server) as server:
-                rows += compare(server, count, options)
-        parts.append(f"{count:,} documents; vectors of {options.dimension} numbers.\n\n{table_of(rows)}")
+                rows += compare(server, shape, count, options)
+        kind = "documents" if shape == "prose" else "documents by Zipf's law"
+        parts.append(f"{count:,} {kind}; vectors of {dimension_of(shape, options)} numbers.\n\n{table_of(rows)}")
         print(parts[-1], end="\n\n", flush=True)
     if options.write is not None:
         write_figures(options.write / "benchmark.rst", "bench/search_libraries.py", "\n\n".join(parts))
