@@ -262,6 +262,13 @@ read_posting(Cursor *cursor)
         cursor->stored = (uint32_t)(size - 1 - (first >> 7));
         return;
     }
+    if ((first & (128 | FORM_MASK)) == ANY_SIZE && (uint8_t)(at[1] - 1) < 127) { /* a frequent word of a long text */
+        cursor->number += (uint32_t)(first >> FORM_BITS);
+        cursor->stored = at[1];
+        cursor->frequency = at[2];
+        cursor->at = at + 2 + at[1];
+        return;
+    }
     cursor->number += (uint32_t)(read_number(&at, cursor->end) >> FORM_BITS);
     cursor->stored = cursor->form == ANY_SIZE ? (uint32_t)read_number(&at, cursor->end) : STORED_BYTES(cursor->form);
     cursor->frequency = cursor->form < THREE_BYTES ? 1 : cursor->stored ? *at : 0;
