@@ -146,10 +146,33 @@ def guess_manifest(prefix: bytes, files: list[bytes], most_increments: int = 1) 
         else:
             return None
     manifest.segments.sort(key=lambda entry: (entry.name.endswith(SWAPS_SUFFIX), entry.sequence))
+    swaps = [entry for entry in manifest.segments if entry.name.endswith(SWAPS_SUFFIX)]
+    # With two increments, later swaps are those of a checkpoint that has not written its base.
+    for entry in swaps[1:] if len(manifest.increments) > 1 else swaps[:-1]:
+        manifest.segments.remove(entry)
     if len(manifest.segments) > 1:  # merges add segments before the swaps
         manifest.segments[-1].sequence = max(manifest.segments[-1].sequence, manifest.segments[-2].sequence + 1)
     manifest.increments.sort(key=lambda entry: entry.sequence)
     return manifest if manifest.base is not None and len(manifest.increments) <= most_increments else None
+
+
+def _without_replaced(prefix: bytes, files: list[bytes]) -> list[bytes]:
+    """A rewrite writes its base last.  So beside two bases and two increments, it had finished but for the manifest."""
+    older: list[bytes] = []
+    for kind in (rb"base\.(?:rdb|aof)", rb"incr\.aof"):
+        pattern = re.compile(re.escape(prefix) + rb"\.([1-9][0-9]{0,17})\." + kind)
+        found = sorted([(len(name), name) for name in files if pattern.fullmatch(name)])
+        if len(found) != 2:
+            return files
+        older.append(found[0][1])
+    return [name for name in files if name not in older]
+
+
+def later_increments(listed: Manifest, prefix: bytes, files: list[bytes]) -> list[bytes]:
+    """Those of these names that would follow the last increment of the manifest."""
+    last = max([entry.sequence for entry in listed.increments], default=0)
+    pattern = re.compile(re.escape(prefix) + rb"\.([1-9][0-9]{0,17})\.incr\.aof")
+    return [name for name in sorted(files) if (found := pattern.fullmatch(name)) and int(found[1]) > last]
 
 
 def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manifest | None:
@@ -157,7 +180,8 @@ def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manif
     if {entry.name for entry in listed.files()} <= set(files):
         return None
     # A key list tells that its segment was there: a merge deletes both.
-    found = guess_manifest(prefix, sorted({name.removesuffix(names.KEY_LIST.encode()) for name in files}), len(files))
+    known = sorted({name.removesuffix(names.KEY_LIST.encode()) for name in files})
+    found = guess_manifest(prefix, _without_replaced(prefix, known), len(files))
     if found is None or found.base is None or listed.base is None or found.base.sequence < listed.base.sequence:
         return None
     if found.base.sequence > listed.base.sequence:

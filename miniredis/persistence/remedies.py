@@ -12,6 +12,10 @@ from typing import Final
 CHECK_AOF: Final = "miniredis-check-aof"
 IN_BASE: Final = "the functions, the definitions of indexes and other data outside keys"
 #: Only the lost manifest knew which files the interrupted work had completed.
+MAY_HAVE_SPILLS: Final = (
+    "Only the right manifest tells which segments have those commands already. If the files are from the time of a "
+    "long script or of auto-aof-rewrite-percentage 0, some may be applied twice"
+)
 INTERRUPTED: Final = (
     "A rewrite or checkpoint was interrupted there, so some of the latest commands may be applied twice"
 )

@@ -30,6 +30,7 @@ from miniredis.formats.manifest import (
     Manifest,
     ManifestEntry,
     guess_manifest,
+    later_increments,
     newer_manifest,
     parse_manifest,
 )
@@ -49,7 +50,7 @@ from miniredis.persistence.checks.segment_repair import (
 )
 from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.loading import MAGICS
-from miniredis.persistence.remedies import IN_BASE, INTERRUPTED
+from miniredis.persistence.remedies import IN_BASE, INTERRUPTED, MAY_HAVE_SPILLS
 from miniredis.resp.quoting import quote
 
 USAGE = (
@@ -248,6 +249,11 @@ class LogCheck:
         else:
             if (newer := newer_manifest(self._manifest, prefix, files)) is not None:
                 self._replace_manifest("it is older than the files beside it, and --fix lists these", newer)
+            for name in later_increments(self._manifest, prefix, files):
+                if self._disk.size(later := os.path.join(self._folder, os.fsdecode(name))):
+                    self._say(
+                        f"{later}: it has later writes, but the manifest does not list it, so they are not loaded"
+                    )
 
     def _replace_manifest(self, problem: str, guessed: Manifest | None) -> None:
         path, options = self._manifest_path, self._options
@@ -260,6 +266,8 @@ class LogCheck:
             if guessed.segments:  # other logs may be older than the record, and a start finds that out (upgrades.py)
                 guessed.record_format()
             self._foretell()
+            if guessed.segments and len(guessed.increments) == 1:
+                self._say(MAY_HAVE_SPILLS)
         if not options.fix:
             raise LogCheckError(f"{path}: {problem}")
         self._say(f"{path}: {problem}")

@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from miniredis.formats import manifest as manifests
 from miniredis.persistence.checks.check_aof import run
 from miniredis.persistence.loading import LoadError
 
@@ -170,3 +171,26 @@ def test_an_older_manifest_beside_an_interrupted_checkpoint_needs_force(begin, s
         begin("copy")
     assert [check(segment, *words)[0] for words in (["--fix"], ["--fix", "--force"], [])] == [1, 0, 0]
     assert begin().digest() == expected
+
+
+@pytest.mark.parametrize(
+    ("later", "wanted"),
+    [
+        ("6.base.rdb", "6.base.rdb 1-00000000.seg.aof 3-00000000.seg.aof 4-00000000.swap.aof 6.incr.aof"),
+        ("", "5.base.rdb 1-00000000.seg.aof 3-00000000.seg.aof 2-00000000.swap.aof 5.incr.aof 6.incr.aof"),
+    ],
+)
+def test_the_files_of_an_interrupted_checkpoint_give_a_manifest_that_loads(later, wanted):
+    present = "5.base.rdb 5.incr.aof 6.incr.aof 1-00000000.seg.aof 2-00000000.swap.aof 3-00000000.seg.aof"
+    files = [b"a." + name.encode() for name in f"{present} 4-00000000.swap.aof {later}".split()]
+    older = manifests.parse_manifest(b"file a.1.base.rdb seq 1 type b\nfile a.1.incr.aof seq 1 type i\n")
+    found = manifests.newer_manifest(older, b"a", files)
+    assert [entry.name[2:].decode() for entry in found.files()] == wanted.split()
+    sequences = [entry.sequence for entry in found.segments]
+    assert sequences == sorted(set(sequences))
+
+
+@pytest.mark.medium
+def test_the_check_names_an_increment_with_writes_that_the_manifest_lacks(segment):
+    (segment.parent / "appendonly.aof.1000000099.incr.aof").write_bytes(b"*1\r\n$8\r\nFLUSHALL\r\n")
+    assert "99.incr.aof: it has later writes" in check(segment)[1]
