@@ -31,8 +31,9 @@ def keep_from_io_thread(reactor: Any) -> None:
 
 
 def holds_logging_lock(logging: Any) -> bool:
-    """Whether this thread holds the lock of `logging`, as it does within `dictConfig`."""
-    return bool(logging._lock._is_owned())
+    """Whether this thread holds a lock of `logging`, as it does within `dictConfig` and a handler's `emit`."""
+    locks = [logging._lock, *(getattr(handler(), "lock", None) for handler in list(logging._handlerList))]
+    return any(hasattr(lock, "_is_owned") and lock._is_owned() for lock in locks)
 
 
 @contextmanager

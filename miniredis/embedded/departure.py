@@ -46,6 +46,8 @@ def report_save(folder: Folder) -> None:
     """Raise `OSError` if the last server could not save.  Otherwise log its advice about a slow close, if any."""
     if failure := failed_save(folder):
         raise OSError(failure)
+    if not os.path.exists(folder.private) and unpatched.os.access(folder.private, os.F_OK):
+        raise OSError(f"the last save of {folder.path} cannot be awaited while the file system is mocked")
     with suppress(OSError):
         if advice := folder.read(SLOW_CLOSE_NOTE):
             warn_later(f"{folder.path}: {advice}")

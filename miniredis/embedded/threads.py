@@ -27,7 +27,7 @@ from importlib import import_module
 from typing import Final, TypeVar
 
 from miniredis.embedded import uwsgi_host
-from miniredis.operating_system import unpatched
+from miniredis.operating_system import after_fork_in_child, unpatched
 from miniredis.private_names import holds_logging_lock
 
 T = TypeVar("T")
@@ -46,6 +46,8 @@ USED_BY_STEPS: Final = ("array", "encodings.ascii", "hashlib", "shutil", "subpro
 _running: Final[dict[tuple[int, int], bool]] = {}
 #: The warnings that are not logged yet, each with the ID of its process.
 _warnings: Final[deque[tuple[int, str]]] = deque(maxlen=MAX_WARNINGS)
+#: The steps for which the garbage collector is paused.
+_pausing: Final[set[object]] = set()
 
 for _name in USED_BY_STEPS:
     import_module(_name)
@@ -126,10 +128,11 @@ def run_shielded(step: Callable[[], T]) -> T:
         except BaseException as problem:
             problems.append(problem)
 
-    # A destructor that logs would wait in the step for the caller.  The same lock keeps other threads from forking.
+    # A destructor that logs would wait in the step for the caller.
     pauses_collector = gc.isenabled() and holds_logging_lock(logging)
     try:
         if pauses_collector:
+            _pausing.add(work)
             gc.disable()
         while not results and not problems:
             if (thread := start(work)) is None:
@@ -139,10 +142,21 @@ def run_shielded(step: Callable[[], T]) -> T:
     finally:
         if pauses_collector:
             gc.enable()
+            _pausing.discard(work)
     log_warnings()
     if problems:
         raise problems.pop()
     return results[0]
+
+
+def _resume_collector() -> None:
+    """The thread that has paused it does not exist in a forked child."""
+    if _pausing:
+        _pausing.clear()
+        gc.enable()
+
+
+after_fork_in_child(_resume_collector)
 
 
 def run_unattended(step: Callable[[], object]) -> None:

@@ -68,6 +68,9 @@ def real_threads() -> Iterator[None]:
     """Modules imported in this context get the original modules; at its end, Twisted and the server get them, too."""
     if not _is_anything_patched():
         yield
+        pool = sys.modules.get("twisted.python.threadpool")
+        if pool is not None and not isinstance(pool.ThreadPool.threadFactory, type):  # it was imported under a mock
+            pool.ThreadPool.threadFactory = real_threading().Thread
         return
     before = {name: __import__(name) for name in REPLACED}
     sys.modules.update(_real_modules())

@@ -43,7 +43,9 @@ logging.config.dictConfig({"version": 1, "handlers": {"own": {"()": new_handler}
 import gc, logging.config, threading
 class Garbage:
     def __del__(self):
-        logging.getLogger("shop")
+        with handler.lock:
+            logging.getLogger("shop")
+handler = logging.StreamHandler()
 def new_handler():
     store()
     return logging.NullHandler()
@@ -54,6 +56,8 @@ store()
 gc.callbacks.append(renew)
 gc.set_threshold(1)
 gc.collect()
+with handler.lock:
+    store()
 logging.config.dictConfig({"version": 1, "handlers": {"own": {"()": new_handler}}})
 gc.callbacks.clear()
 assert gc.isenabled()

@@ -135,7 +135,7 @@ def test_the_first_server_may_start_while_threads_are_mocked(tmp_path: Path, nam
         "from miniredis.testing import MiniRedis; from unittest.mock import patch\n"
         f"with patch('{name}') as mock, MiniRedis() as server:\n"
         "    assert server.client().incr('n') == 1 and not mock.called\n"
-        "with MiniRedis() as server:\n"
+        "with MiniRedis(appendonly='yes', appendfsync='always', dir='.') as server:\n"
         "    assert server.client().incr('n') == 1"
     )
     run_python("-c", code, folder=tmp_path)
