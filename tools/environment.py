@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 import venv
@@ -13,8 +14,8 @@ from pathlib import Path
 OLDEST = (3, 11)
 #: A file in the environment with its own path.  Its scripts have that path, and fail in a folder that was moved.
 PLACE = "place"
-#: setuptools takes the first for a variable, pip's scripts do not quote the second, and venv refuses the third.
-UNFIT = '$":'
+#: setuptools takes `$name` for a variable, pip's scripts do not quote a quotation mark, and venv refuses a colon.
+UNFIT = re.compile(r'\$(?=[A-Za-z_{])|[":]')
 
 
 def demand_python(target: str) -> None:
@@ -28,7 +29,8 @@ def demand_python(target: str) -> None:
 def make_environment(folder: Path) -> Path:
     """Returns its Python.  One that was moved, is too old, or has lost its Python is replaced."""
     folder = folder.resolve()
-    if unfit := [sign for sign in UNFIT if sign in str(folder)]:
+    unfit = UNFIT.search(str(folder))
+    if unfit:
         sys.exit(f"Python's tools cannot install into a path with {unfit[0]} in it: move {folder.parent}")
     python, place = folder / "bin" / "python", folder / PLACE
     is_moved = place.exists() and place.read_bytes() != bytes(folder)

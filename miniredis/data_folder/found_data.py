@@ -73,7 +73,8 @@ class DataFiles:
         # A server with a log writes a snapshot when it stops, so a snapshot counts only where there is no log.
         newest_log = max(logs, key=_log_time, default=self.manifest)
         own_log_time = max(_log_time(self.manifest), _changed(self.single_log))
-        if _log_time(newest_log) > own_log_time:
+        is_superseded = _log_time(newest_log) < _saved_s(self.snapshot) and not _is_written(newest_log)
+        if _log_time(newest_log) > own_log_time and (own_log_time or not is_superseded):
             folder, name = os.path.split(newest_log.removesuffix(names.MANIFEST))
             return {"appenddirname": os.path.basename(folder), "appendfilename": name}
         newest = max([self.snapshot, *snapshots], key=lambda path: (_saved_s(path), _changed(path)))

@@ -9,14 +9,16 @@ from __future__ import annotations
 import logging
 import os
 import sys
+from itertools import islice
 from typing import Any, Final
 
 from miniredis.data_folder.argument import Argument, ArgumentError
-from miniredis.data_folder.folder import Directives
+from miniredis.data_folder.folder import Directives, Folder
 from miniredis.embedded.database import open as open_database
 
 #: With this name a copy has no snapshot, so its server does not warn of one that it has not loaded.
 WITHOUT_SNAPSHOT: Final[Directives] = {"dbfilename": [["unused.rdb"]]}
+KEYS_AT_ONCE: Final = 500
 
 
 def reading_keywords(argument: Argument, directives: Directives, may_be_old: bool = False) -> dict[str, Any]:
@@ -28,28 +30,58 @@ def reading_keywords(argument: Argument, directives: Directives, may_be_old: boo
     files = argument.files(directives)
     if "appendonly" in directives:
         return directives
-    if not files.has_rival_snapshot():
-        return directives | WITHOUT_SNAPSHOT if files.is_snapshot_outdated() else directives
     snapshot, log = os.path.basename(files.snapshot), os.path.relpath(files.log(), argument.path).split(os.sep)[0]
-    saved_keys, saved_digest = _summary(argument.path, directives | {"appendonly": [["no"]]})
-    logged_keys, logged_digest = _summary(argument.path, directives | WITHOUT_SNAPSHOT)
-    if saved_keys != logged_keys:
+    if not files.has_rival_snapshot():
+        if not files.is_snapshot_outdated():
+            return directives
+        if not files.is_log_on() and not Folder(argument.path).was_opened():  # a copy may have changed the times
+            print(f"This is the data of {log}. Move that away if its server loads {snapshot}.", file=sys.stderr)
+    elif difference := _difference(argument.path, directives):
         raise ArgumentError(
-            f"{argument.name} has other data in {snapshot} than in the older {log}: {saved_keys:,} and {logged_keys:,} "
-            "keys without an expiry. Move the one away that its server does not load"
+            f"{argument.name} has other data in {snapshot} than in the older {log}: {difference}. "
+            "Move the one away that its server does not load"
         )
-    if saved_digest != logged_digest:  # a key may have expired meanwhile
-        print(f"This is the data of {log}. Move that away if the server loads the newer {snapshot}.", file=sys.stderr)
     return directives | WITHOUT_SNAPSHOT
 
 
-def _summary(path: str, keywords: dict[str, Any]) -> tuple[int, object]:
+def _difference(path: str, directives: Directives) -> str:
+    """Words for a key in which the snapshot and the log differ; empty if there is none."""
     log = logging.getLogger("miniredis")
     was_disabled, log.disabled = log.disabled, True  # the server would warn of the file that it has not loaded
+    common: dict[str, Any] = directives | {"enable-debug-command": [["yes"]]}
     try:
-        with open_database(path, readonly=True, **keywords | {"enable-debug-command": "yes"}) as database:
-            client: Any = database.client()
-            tables = client.info("keyspace").values()
-            return sum(each["keys"] - each["expires"] for each in tables), client.execute_command("DEBUG", "DIGEST")
+        with (
+            open_database(path, readonly=True, **common | {"appendonly": [["no"]]}) as saved,
+            open_database(path, readonly=True, **common | WITHOUT_SNAPSHOT) as logged,
+        ):
+            both: list[Any] = [saved, logged]
+            if len({each.client().execute_command("DEBUG", "DIGEST") for each in both}) == 1:
+                return ""
+            for name in sorted({name for each in both for name in each.client().info("keyspace")}):
+                key = _differing_key([each.client(db=int(name.removeprefix("db"))) for each in both])
+                if key is not None:
+                    return f"the key {key.decode(errors='replace')[:60]!r} in {name}, for one"
+            return ""
     finally:
         log.disabled = was_disabled
+
+
+def _differing_key(clients: list[Any]) -> bytes | None:
+    """A key may expire between two questions, or may have been loaded although it has expired."""
+
+    def digests(client: Any, keys: list[bytes]) -> list[object]:
+        with client.pipeline(transaction=False) as pipeline:
+            for key in keys:
+                pipeline.exists(key)
+            *living, found = pipeline.execute_command("DEBUG", "DIGEST-VALUE", *keys).execute()
+        return [digest if is_alive else None for is_alive, digest in zip(living, found, strict=True)]
+
+    for client in clients:
+        scanned = client.scan_iter(count=KEYS_AT_ONCE)
+        while keys := [*islice(scanned, KEYS_AT_ONCE)]:
+            for _ in range(2):
+                ones, others = (digests(each, keys) if keys else [] for each in clients)
+                keys = [key for key, one, other in zip(keys, ones, others, strict=True) if one != other]
+            if keys:
+                return bytes(keys[0])
+    return None

@@ -226,8 +226,33 @@ def test_no_program_chooses_between_a_log_and_a_newer_snapshot(run, start, tmp_p
     assert all_say(look(run, folder), "Move the one away")
     assert run("shell", folder, "set", "a", 1)[0] == run("import", "../new.csv", folder)[0] - 1 == 1
     assert (contents(folder), caplog.messages) == (before, [])
-    (folder / "appendonlydir").rename(tmp_path / "old")
+    os.utime(next((folder / "appendonlydir").glob("*.incr.aof")), (0, 1))  # the snapshot is of a later second
+    for path in (folder / "appendonlydir").glob("*.base.*"):
+        os.utime(path, (0, 1))
+    (folder / "appendonlydir").rename(folder / "appendonlydir.old")
     assert set(look(run, folder).values()) == {KEYS}
+
+
+@pytest.mark.parametrize("change", ["SET session 1 EX 9999", "HSET shop:0 name other", "SET gone 1 PX 1"])
+def test_a_snapshot_and_a_log_are_compared_by_their_living_keys(run, start, tmp_path, change):
+    process, _, client = start("redis8", *LOG)
+    fill(client)
+    if "gone" not in change:
+        client.config_set("appendonly", "no")
+    client.execute_command(change)
+    stop(process)
+    status, _, errors = run("shell", tmp_path / "data", "exists", "shop:0")
+    assert (status, change.split()[1] in errors) == ((0, False) if "gone" in change else (1, True))
+
+
+def test_a_shell_sees_a_database_that_was_made_after_its_start(tmp_path):
+    words = [sys.executable, "-P", "-m", "miniredis", "shell", tmp_path / "data"]
+    with subprocess.Popen(words, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as shell:
+        print("dbsize", file=shell.stdin, flush=True)
+        assert shell.stdout.readline() == "0\n"
+        with miniredis.open(tmp_path / "data") as database:
+            database.client().set("n", 5)
+        assert shell.communicate("get n\n")[0] == "5\n"
 
 
 def test_a_regular_stop_and_copies_of_its_files_raise_no_doubt(run, start, tmp_path, caplog):

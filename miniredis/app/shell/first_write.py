@@ -52,6 +52,7 @@ class FirstWriteConnection(Connection):
         #: The commands that ran on the copy, and None where the connection ended.
         self._earlier: list[list[bytes] | None] = []
         self._refusals = 0
+        self._was_ours = Folder(argument.path).was_opened()
         self.is_on_copy = True
         super().__init__(self._open_copy(), database, protocol)
         self._watcher = Connection(self.place, 0, 2)
@@ -90,7 +91,7 @@ class FirstWriteConnection(Connection):
         super().leave()
 
     def run(self, words: list[bytes]) -> Iterator[object]:
-        if self.is_on_copy and not Folder(self._argument.path).is_served():
+        if self.is_on_copy and not self._is_opened_meanwhile():
             if words[0].lower() in STREAMING:
                 raise ArgumentError(self._problem or f"no messages reach {self._argument.name} until it is opened")
             if words[0].lower() in FOR_A_SERVER:
@@ -106,6 +107,10 @@ class FirstWriteConnection(Connection):
         if self.is_on_copy:
             self._go_to_folder()
         yield from super().run(words)
+
+    def _is_opened_meanwhile(self) -> bool:
+        folder = Folder(self._argument.path)
+        return folder.is_served() or (folder.was_opened() and not self._was_ours)
 
     def _as_read(self, words: list[bytes]) -> list[object]:
         """The reply of the command's twin; none if there is no twin, or it refuses these arguments."""
