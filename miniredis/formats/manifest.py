@@ -182,10 +182,16 @@ def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manif
     # A key list tells that its segment was there: a merge deletes both.
     known = sorted({name.removesuffix(names.KEY_LIST.encode()) for name in files})
     found = guess_manifest(prefix, _without_replaced(prefix, known), len(files))
-    if found is None or found.base is None or listed.base is None or found.base.sequence < listed.base.sequence:
+    if found is None or found.base is None or listed.base is None:
         return None
-    if found.base.sequence > listed.base.sequence:
+    # Each segment has a name of its own, so a manifest without any of these belongs to another copy of the folder.
+    is_foreign = bool(found.segments and listed.segments) and {entry.name for entry in listed.segments}.isdisjoint(
+        known
+    )
+    if found.base.sequence > listed.base.sequence or (is_foreign and len(found.increments) == 1):
         return found
+    if found.base.sequence < listed.base.sequence:
+        return None
     last = max([entry.sequence for entry in listed.segments if entry.name.endswith(SEGMENT_SUFFIX)], default=0)
     is_merged = any(entry.name.endswith(SEGMENT_SUFFIX) and entry.sequence > last for entry in found.segments)
     has_same_tail = [entry.name for entry in found.increments] == [entry.name for entry in listed.increments]

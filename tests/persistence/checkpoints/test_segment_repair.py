@@ -194,3 +194,11 @@ def test_the_files_of_an_interrupted_checkpoint_give_a_manifest_that_loads(later
 def test_the_check_names_an_increment_with_writes_that_the_manifest_lacks(segment):
     (segment.parent / "appendonly.aof.1000000099.incr.aof").write_bytes(b"*1\r\n$8\r\nFLUSHALL\r\n")
     assert "99.incr.aof: it has later writes" in check(segment)[1]
+
+
+@pytest.mark.parametrize("base", [5, 9])
+def test_the_manifest_of_another_copy_is_replaced(base):
+    names = [f"a.{base}.base.rdb seq {base} type b", "a.1-ffffffff.seg.aof seq 1 type i", "a.7.incr.aof seq 7 type i"]
+    other = manifests.parse_manifest("".join(f"file {name}\n" for name in names).encode())
+    files = [b"a.5.base.rdb", b"a.1-00000000.seg.aof", b"a.7.incr.aof"]
+    assert [entry.name for entry in manifests.newer_manifest(other, b"a", files).files()] == files
