@@ -47,7 +47,7 @@ formats.registry ITEMS_PER_COMMAND=2 ENTRIES_AT_ONCE=2
 keyspace.eviction BATCHED_FROM=4
 keyspace.expiry SAMPLE=4 HASH_SAMPLE=4
 keyspace.field_expiry DELETED_IN_PASSING=2 DELETED_FOR_COUNT=2
-keyspace.segments.account MEASURED_KEYS=4
+keyspace.segments.account MEASURED_KEYS=4 SAMPLED_NAMES=2
 keyspace.segments.backing SMALL_STRING_BYTES=8 SMALL_RECORD_BYTES=40
 keyspace.segments.checkpoint_form PROBE_BYTES=64 FUTILE_PROBES=2
 keyspace.segments.expiries STEP_KEYS=2
