@@ -10,9 +10,9 @@ from miniredis.replication.interfaces import Network, Storage
 # Of a replica.
 PRIMARY_LINK: Final = ProblemKind(
     "primary_link",
-    "If the primary has lost its data, promote this replica (REPLICAOF NO ONE, or CLUSTER FAILOVER FORCE), since that "
-    "would empty it.  Otherwise start the primary, or check the network and its bind.  If the address is wrong, "
-    "correct it with REPLICAOF, or in a cluster the primary's cluster-announce-ip and cluster-announce-port.",
+    "Start the primary if it still has its data, or check the network and its bind.  Without its data it would empty "
+    "this replica: promote the replica instead, by REPLICAOF NO ONE or CLUSTER FAILOVER FORCE.  If the address is "
+    "wrong, correct it with REPLICAOF, or in a cluster the primary's cluster-announce-ip and cluster-announce-port.",
     grace_ms=5000,
 )
 FULL_SYNC: Final = ProblemKind("full_sync", "See the log of the primary. This replica tries again.")

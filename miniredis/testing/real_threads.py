@@ -34,7 +34,7 @@ def are_threads_patched() -> bool:
 
 def _is_anything_patched() -> bool:
     """Those libraries can also leave the threads out."""
-    used = (socket.socket, selectors.DefaultSelector, time.sleep)
+    used = (socket.socket, selectors.DefaultSelector, getattr(time, "sleep", None))
     return are_threads_patched() or any(str(getattr(each, "__module__", "")).startswith(PATCHERS) for each in used)
 
 

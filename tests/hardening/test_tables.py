@@ -20,7 +20,7 @@ MISTAKES: Final[list[tuple[str, str]]] = [
         "a reply before the write is durable, a sync in the reactor",
         "dispatch/test_log_buffer.py test_output_is_held_until_the_log_before_it_is_released | "
         "persistence/test_append_only.py test_appendfsync_always_replies_after_the_sync | "
-        "persistence/test_persistence_service.py test_syncs_run_in_the_thread | "
+        "persistence/test_persistence_service.py test_only_a_quick_sync_is_awaited_and_replies_wait_for_any | "
         "persistence/test_crash.py test_acknowledged_writes_survive_kill_9",
     ),
     (

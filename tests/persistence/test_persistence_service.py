@@ -157,7 +157,7 @@ def test_damaged_files_are_reported_at_the_start(start: Start, tmp_path: Path) -
     server.edge.stop(False)
 
 
-def test_only_a_quick_sync_is_awaited_and_no_reply_leaves_before_its_sync(tmp_path: Path, monkeypatch) -> None:
+def test_only_a_quick_sync_is_awaited_and_replies_wait_for_any(tmp_path: Path, monkeypatch) -> None:
     server = ReactorServer(tmp_path, appendonly="yes", appendfsync="always")
     server.begin()
     client, may_sync, threads = server.client(), Semaphore(0), []

@@ -174,7 +174,8 @@ def echo(reactor: PollReactor) -> tuple[int, list[object]]:
 
 def linked(reactor: PollReactor, port: int, server: MemoryServer | None = None):
     user = User()
-    link = TcpNetwork((server or MemoryServer()).engine, reactor).connect("127.0.0.1", port, user, 5)
+    engine = (server or MemoryServer()).engine
+    link = TcpNetwork(engine.config, engine.log, reactor).connect("127.0.0.1", port, user, 5)
     turn(reactor, lambda: user.reported == ["made"])
     return link, user
 
@@ -183,7 +184,7 @@ def test_a_tcp_link_carries_bytes_and_reports_its_end(reactor: PollReactor):
     engine = MemoryServer().engine
     port, made = echo(reactor)
     user = User()
-    link = TcpNetwork(engine, reactor).connect("127.0.0.1", port, user, 5)
+    link = TcpNetwork(engine.config, engine.log, reactor).connect("127.0.0.1", port, user, 5)
     link.send(b"too early")
     turn(reactor, lambda: user.reported == ["made"])
     assert link.peer == b"127.0.0.1:%d" % port
@@ -242,7 +243,8 @@ def test_a_paused_link_reads_what_the_system_has_received_on_demand(reactor: Pol
 def test_a_closed_link_reports_nothing(reactor: PollReactor):
     port, _ = echo(reactor)
     first, second = User(), User()
-    network = TcpNetwork(MemoryServer().engine, reactor)
+    engine = MemoryServer().engine
+    network = TcpNetwork(engine.config, engine.log, reactor)
     link = network.connect("127.0.0.1", port, first, 5)
     turn(reactor, lambda: first.reported == ["made"])
     link.send(b"hello")
@@ -257,7 +259,7 @@ def test_a_refused_connection_is_reported_as_lost(reactor: PollReactor):
     engine = MemoryServer().engine
     engine.config.assign("bind-source-addr", b"127.0.0.1")
     user = User()
-    TcpNetwork(engine, reactor).connect("127.0.0.1", 1, user, 5)
+    TcpNetwork(engine.config, engine.log, reactor).connect("127.0.0.1", 1, user, 5)
     turn(reactor, lambda: len(user.reported) == 1)
     assert "refused" in user.reported[0]
 

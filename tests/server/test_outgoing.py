@@ -39,7 +39,7 @@ def reactor() -> Reactor:
 def connect_replication(reactor: Reactor) -> None:
     engine = MemoryServer().engine
     engine.config.assign("bind-source-addr", b"10.0.0.7")
-    network = TcpNetwork(engine, reactor)
+    network = TcpNetwork(engine.config, engine.log, reactor)
     network.wrap = reactor.wrap
     network.connect("10.0.0.1", 6379, ConnectionUser(), 3)
 

@@ -77,7 +77,7 @@ def test_members_keep_their_data_from_an_empty_node_without_the_directive(world)
 def test_replica_on_its_way_to_another_shard_does_not_take_that_over(world):
     replica, other = world.servers[7003], world.nodes["10.0.0.1", 7101]
     other.call("CONFIG", "SET", "repl-diskless-sync-delay", 60)
-    assert replica.call("CLUSTER", "REPLICATE", f"{7101:040x}") == OK
+    assert Client(replica).call(f"CLUSTER REPLICATE {7101:040x}") == OK  # the reply waits for the log
     world.run(1)
     assert replica.call("CLUSTER", "FAILOVER", "TAKEOVER").startswith(NEVER)
     other.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
