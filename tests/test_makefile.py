@@ -62,7 +62,7 @@ def test_an_old_python_is_named_and_leaves_nothing(checkout, tmp_path, target):
     assert not (checkout / "build").exists() and not (checkout / ".venv").exists()
 
 
-@pytest.mark.parametrize("sign", '$":')
+@pytest.mark.parametrize("sign", '${":')
 def test_a_path_that_cannot_work_is_named(checkout, sign):
     words = [sys.executable, "tools/environment.py", f"a{sign}b/.venv", "run"]
     done = subprocess.run(words, cwd=checkout, capture_output=True, text=True)

@@ -14,8 +14,8 @@ from pathlib import Path
 OLDEST = (3, 11)
 #: A file in the environment with its own path.  Its scripts have that path, and fail in a folder that was moved.
 PLACE = "place"
-#: setuptools takes `$name` for a variable, pip's scripts do not quote a quotation mark, and venv refuses a colon.
-UNFIT = re.compile(r'\$(?=[A-Za-z_{])|[":]')
+#: setuptools takes `$name` and braces for variables, pip's scripts do not escape quotes, and venv refuses a colon.
+UNFIT = re.compile(r'\$(?=[A-Za-z_])|[{}":]')
 
 
 def demand_python(target: str) -> None:

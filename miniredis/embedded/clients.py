@@ -179,7 +179,8 @@ def _raise_if_lasting(handle: Handle, problem: redis.ConnectionError, failures: 
         is_missing = cause.errno not in REFUSED_OPTION
     else:
         is_missing = str(problem).startswith("Connection closed by server")
-    if not is_missing or failures == MAX_ATTEMPTS:
+    # A destructor that runs within a step would wait for the server that this step is starting.
+    if not is_missing or failures == MAX_ATTEMPTS or threads.is_within_step():
         raise problem
     handle.revive()
     if (failure := membership.failure) is not None:

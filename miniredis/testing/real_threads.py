@@ -20,9 +20,9 @@ from miniredis import real_time
 
 #: In the order of their dependencies.
 REPLACED: Final = ("_thread", "time", "select", "threading", "selectors", "socket", "queue")
-#: Modules that get the original names back, except `miniredis.testing`, which serves greenlets.
+#: Modules that get the original names back, except those that serve greenlets.
 SERVING: Final = ("twisted.", "miniredis.")
-KEPT: Final = "miniredis.testing."
+KEPT: Final = ("miniredis.testing.", "miniredis.embedded.")
 PATCHERS: Final = ("gevent", "eventlet")
 
 _real: dict[str, ModuleType] = {}

@@ -171,6 +171,11 @@ def test_the_server_works_after_a_partial_or_late_patch(run: Run, start: str):
     assert "all passed" in run(start + PLAIN_SOCKETS + "print('all passed')")
 
 
+def test_a_server_leaves_the_sleep_of_greenlets_to_folders(run: Run):
+    check = "assert threads.time.sleep.__module__ == 'gevent.hub'; print('all passed')"
+    assert "all passed" in run(GEVENT + "from miniredis.embedded import threads" + PLAIN_SOCKETS + check)
+
+
 def test_the_fixture_works_with_pytest_asyncio(run: Run):
     for others in ([], ["-p", "pytest_twisted"]):
         assert "5 passed" in run(ASYNCIO, *PYTEST, "-p", "pytest_asyncio.plugin", *others, python=forked_python())
