@@ -55,7 +55,7 @@ install = $(TEST_VENV)/bin/uv pip install --python $(1) -c tests/constraints.txt
 	|| { $(1) -m ensurepip >> build/pip.log 2>&1; $(call pip,$(1),install --no-compile --progress-bar off $(2)); }
 
 # $(call if-broken,FOLDER): a prerequisite that is never up to date, if that environment was moved or has lost its Python.
-if-broken = $(shell cd $(1) 2>/dev/null && { test -x bin/python && { test ! -f place || test "$$(cat place)" = "$$(pwd -P)"; } || echo broken; })
+if-broken = $(shell CDPATH= cd $(1) 2>/dev/null && { test -x bin/python && { test ! -f place || test "$$(cat place)" = "$$(pwd -P)"; } || echo broken; })
 
 # Without this, each call of make tries its built-in rules on every source file.
 .SUFFIXES:

@@ -15,6 +15,7 @@ from typing import Any, Final
 from miniredis.data_folder.argument import Argument, ArgumentError
 from miniredis.data_folder.folder import Directives, Folder
 from miniredis.embedded.database import open as open_database
+from miniredis.embedded.errors import OpenError
 
 #: With this name a copy has no snapshot, so its server does not warn of one that it has not loaded.
 WITHOUT_SNAPSHOT: Final[Directives] = {"dbfilename": [["unused.rdb"]]}
@@ -50,10 +51,12 @@ def _difference(path: str, directives: Directives) -> str:
     was_disabled, log.disabled = log.disabled, True  # the server would warn of the file that it has not loaded
     common: dict[str, Any] = directives | {"enable-debug-command": [["yes"]]}
     try:
-        with (
-            open_database(path, readonly=True, **common | {"appendonly": [["no"]]}) as saved,
-            open_database(path, readonly=True, **common | WITHOUT_SNAPSHOT) as logged,
-        ):
+        try:
+            saved = open_database(path, readonly=True, **common | {"appendonly": [["no"]]})
+        except OpenError as problem:
+            print(f"The snapshot does not load, so this is the data of the log: {problem}", file=sys.stderr)
+            return ""
+        with saved, open_database(path, readonly=True, **common | WITHOUT_SNAPSHOT) as logged:
             both: list[Any] = [saved, logged]
             if len({each.client().execute_command("DEBUG", "DIGEST") for each in both}) == 1:
                 return ""

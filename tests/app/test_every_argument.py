@@ -245,14 +245,24 @@ def test_a_snapshot_and_a_log_are_compared_by_their_living_keys(run, start, tmp_
     assert (status, change.split()[1] in errors) == ((0, False) if "gone" in change else (1, True))
 
 
-def test_a_shell_sees_a_database_that_was_made_after_its_start(tmp_path):
+@pytest.mark.parametrize(("first", "later"), [("dbsize", "5\n"), ("watch n", "")])
+def test_a_shell_sees_a_database_that_was_made_after_its_start(tmp_path, first, later):
     words = [sys.executable, "-P", "-m", "miniredis", "shell", tmp_path / "data"]
     with subprocess.Popen(words, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as shell:
-        print("dbsize", file=shell.stdin, flush=True)
-        assert shell.stdout.readline() == "0\n"
+        print(first, file=shell.stdin, flush=True)
+        assert shell.stdout.readline() in ("0\n", "OK\n")
         with miniredis.open(tmp_path / "data") as database:
             database.client().set("n", 5)
-        assert shell.communicate("get n\n")[0] == "5\n"
+        assert shell.communicate("get n\n")[0] == later
+
+
+def test_a_damaged_snapshot_does_not_hide_a_whole_log(run, start, tmp_path):
+    process, _, client = start("redis8", *LOG)
+    fill(client)
+    stop(process)
+    os.truncate(tmp_path / "data" / "dump.rdb", 200)
+    status, output, errors = run("shell", tmp_path / "data", "dbsize")
+    assert (status, int(output), "does not load" in errors) == (0, KEYS, True)
 
 
 def test_a_regular_stop_and_copies_of_its_files_raise_no_doubt(run, start, tmp_path, caplog):

@@ -135,11 +135,14 @@ class FirstWriteConnection(Connection):
         if self._argument.is_ambiguous and self._argument.name.count(".") > 1:  # unlike notes.local
             raise ArgumentError(self._argument.absence())
         news, earlier = now.news_of_write(self._directives), list(self._earlier)
+        has_missed = self._is_opened_meanwhile() and any(words and words[0].lower() == b"watch" for words in earlier)
         self.leave()
         self.place = FolderPlace(now.path, self._directives, readonly=False)
         self.is_on_copy = False
         _tell(news)
         self.begin_again(*self._start)
+        if has_missed:  # a WATCH of the copy has not seen the other program's writes
+            raise ConnectionError("another program has opened the database since your WATCH; begin again")
         for words in earlier:
             if words is None:
                 self.close()
