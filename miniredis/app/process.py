@@ -321,7 +321,10 @@ class ServerProcess(OrderedService):
         # Data may be loaded at once, but the start is not complete before the reactor runs.
         self.server.on_ready.append(partial(self.reactor.callWhenRunning, self.start.launcher.report_start))
         self.start.launcher.limit_wait(self.reactor)
+        self._write_port_file()  # before the log says that the server is ready
         super().startService()
+
+    def _write_port_file(self) -> None:
         path = self.config.string("port-file")
         if path:
             try:
