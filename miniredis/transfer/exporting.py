@@ -121,7 +121,8 @@ def _run(options: argparse.Namespace) -> int:
                     )
             writer.notes += same.notes()
     lines = [f"Wrote {counted(writer.count, 'record')}."]
-    if options.file != "-" and prefix != prefix_of(options.file, None) and not is_like(options.like, "0.7"):
+    is_renamed = options.file != "-" and prefix != prefix_of(options.file, None)
+    if is_renamed and export.indexes and not is_like(options.like, "0.7"):
         lines.append(f"An import gives the same keys only with --prefix {shlex.quote(prefix)}.")
     lines += writer.notes
     for index in export.with_synonyms:
