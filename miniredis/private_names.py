@@ -32,8 +32,8 @@ def keep_from_io_thread(reactor: Any) -> None:
 
 def holds_logging_lock(logging: Any) -> bool:
     """Whether this thread holds a lock of `logging`, as it does within `dictConfig` and a handler's `emit`."""
-    locks = [logging._lock, *(getattr(handler(), "lock", None) for handler in list(logging._handlerList))]
-    return any(hasattr(lock, "_is_owned") and lock._is_owned() for lock in locks)
+    locks: list[Any] = [logging._lock, *(getattr(handler(), "lock", None) for handler in list(logging._handlerList))]
+    return any(isinstance(lock, type(logging._lock)) and lock._is_owned() for lock in locks)
 
 
 @contextmanager

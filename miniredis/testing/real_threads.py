@@ -10,7 +10,6 @@ import selectors
 import socket
 import sys
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import ModuleType
@@ -34,7 +33,7 @@ def are_threads_patched() -> bool:
 
 def _is_anything_patched() -> bool:
     """Those libraries can also leave the threads out."""
-    used = (socket.socket, selectors.DefaultSelector, getattr(time, "sleep", None))
+    used = (socket.socket, selectors.DefaultSelector)
     return are_threads_patched() or any(str(getattr(each, "__module__", "")).startswith(PATCHERS) for each in used)
 
 
