@@ -30,10 +30,13 @@ def test_a_replica_holds_what_its_primary_holds(primary: str, replica: str, serv
         assert ask(source, "CONFIG", "SET", "repl-diskless-sync", diskless) == OK
         assert ask(target, "REPLICAOF", "NO", "ONE") == OK
         load.run(2000)
+        # At a FLUSHALL, Redis and Valkey kill the process that sends the snapshot, and the replica must begin again.
+        load.without = [] if primary == "ours" else [[b"FLUSHALL", b"ASYNC"]]
         during = threading.Thread(target=load.run, args=(3000,))
         during.start()
         follow(target, source.port)
         during.join()
+        load.without = []
         load.run(2000)
         until_same(source, target)
         assert ask(source, "WAIT", 1, 5000) == b":1\r\n"
