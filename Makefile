@@ -21,7 +21,7 @@ NIGHTLY ?=
 
 # Every pip that is called from here, and those that build packages for it, installs these versions: `make pins`.
 # It is a URL because pip splits a path at its blanks.
-HERE_URL := file://$(shell pwd | sed 's/%/%25/g; s/ /%20/g; s/[\#]/%23/g; s/?/%3F/g')
+HERE_URL := file://$(shell pwd | sed 's/%/%25/g; s/ /%20/g; s/\\/%5C/g; s/[\#]/%23/g; s/?/%3F/g')
 export PIP_CONSTRAINT := $(HERE_URL)/tests/constraints.txt
 export PIP_BUILD_CONSTRAINT := $(PIP_CONSTRAINT)
 # For a build with the tools of the environment itself, where pip refuses such constraints.

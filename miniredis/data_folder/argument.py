@@ -16,7 +16,7 @@ from typing import Final
 from miniredis.data_folder.folder import Directives, Folder
 from miniredis.data_folder.found_data import DataFiles
 from miniredis.data_folder.settings import DamagedSettings, read_settings
-from miniredis.operating_system.other_processes import listener_in
+from miniredis.operating_system.other_processes import server_in
 
 #: A host, with or without a login, a port and a database.  Without a port it must be one that is no folder's name.
 _SERVER: Final = re.compile(
@@ -25,7 +25,6 @@ _SERVER: Final = re.compile(
 _HOST_NAME: Final = re.compile(r"([a-z\d-]+\.)+(com|net|org|io|cloud|internal|local|lan|svc)", re.IGNORECASE)
 #: A number such as `2026`, unless it is near the default port of a server or a sentinel.
 _NUMBER_OF_FOLDER: Final = re.compile(r"(?!2?63[78]\d\b)[\d/]+")
-_SERVER_PROGRAMS: Final = re.compile(r"(mini)?redis-server|valkey-server|miniredis")
 
 
 class ArgumentError(ValueError):
@@ -140,14 +139,14 @@ def argument_of(given: str, directives: Directives | None = None) -> Argument:
     folder, files = Folder(path), _data_files(path, directives or {})
     if folder.is_served():
         return Argument(Kind.LIVE, given, path=path)
-    server = listener_in(path, _SERVER_PROGRAMS)
+    server = server_in(path)
     # A server of `miniredis.open` may start or end meanwhile, so each sign of use counts only if it lasts.
     for _ in range(2):
         is_used = folder.is_locked() or files.is_log_on()
         if folder.is_served():
             return Argument(Kind.LIVE, given, path=path)
     # A miniredis-server without a lock stores nothing, so it is no user of a database of ours.
-    if server and (is_used or not (folder.was_opened() and "miniredis" in server.program)):
+    if server and (is_used or not (folder.was_opened() and server.is_ours())):
         user = f"{server.program} (PID {server.pid})"
         return Argument(Kind.FOREIGN, given, path=path, user=user, address=server.address)
     if is_used:

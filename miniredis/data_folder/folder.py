@@ -23,7 +23,6 @@ from __future__ import annotations
 import errno
 import json
 import os
-import re
 from contextlib import suppress
 from enum import Enum
 from io import FileIO, TextIOWrapper
@@ -35,14 +34,16 @@ from miniredis.data_folder.format_record import (
     FormatRecord,
     read_record,
 )
-from miniredis.data_folder.names import FILE_NAMES
+from miniredis.data_folder.names import FILE_NAMES, UNREAD
 from miniredis.operating_system import LockMode, sharing
-from miniredis.operating_system.other_processes import Listener, listener_in
+from miniredis.operating_system.other_processes import Listener, server_in
 
 PRIVATE_FOLDER: Final = ".miniredis"
 LOG_FILE: Final = "miniredis.log"
 FORMAT_FILE: Final = "format"
 SLOW_CLOSE_NOTE: Final = "slow-close"
+#: A warning for the last user about the files that the server has set aside since its start.
+SET_ASIDE_NOTE: Final = "set-aside"
 SYNCED_NOTE: Final = "synced"
 #: For each directive its lines, and for each line its words.  Bytes that are not UTF-8 are surrogates.
 Directives: TypeAlias = dict[str, list[list[str]]]
@@ -129,7 +130,12 @@ class Folder:
 
     def running_redis(self) -> Listener | None:
         """A Redis or Valkey that has this folder as its `dir`.  Does not raise."""
-        return listener_in(self.path, re.compile("(redis|valkey)-server"))
+        server = server_in(self.path)
+        return None if server is None or server.is_ours() else server
+
+    def unread_names(self) -> set[str]:
+        """The files and folders that a server has set aside, since it had not loaded them."""
+        return {name for name in os.listdir(self.path) if UNREAD in name}
 
     def _has_data(self) -> bool:
         return any(os.path.exists(os.path.join(self.path, name)) for name in FILE_NAMES.values())

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 from glob import escape, glob
+from os.path import getsize
 from typing import Final
 
 from miniredis import real_time
@@ -67,9 +68,10 @@ class DataFiles:
         snapshots = []
         if "dbfilename" not in chosen and not Folder(self._folder).was_opened():
             snapshots = [path for path in self.snapshots() if _head(path) != _head(self.snapshot)]  # not its copies
-        # A copy of the log has later file times too, but no later base.
+        # A copy of the log has later file times too, but no later base.  A base of commands has no time.
         own_base_s = _base_s(self.manifest)
-        logs = [path for path in logs if not 0 < _base_s(path) <= own_base_s or _is_written(path)]
+        copies = [path for path in logs if 0 < _base_s(path) <= own_base_s or _is_continued(path, self.manifest)]
+        logs = [path for path in logs if path not in copies or _is_written(path)]
         # A server with a log writes a snapshot when it stops, so a snapshot counts only where there is no log.
         newest_log = max(logs, key=_log_time, default=self.manifest)
         own_log_time = max(_log_time(self.manifest), _changed(self.single_log))
@@ -104,6 +106,15 @@ def _parts(manifest: str) -> list[str]:
     """The bases and increments beside a manifest."""
     prefix = escape(manifest.removesuffix(names.MANIFEST))
     return [path for suffix in (*names.BASES, names.INCREMENT) for path in glob(f"{prefix}.[0-9]*{suffix}")]
+
+
+def _is_continued(earlier: str, manifest: str) -> bool:
+    """Whether each file of the earlier log is the start of that of the other.  Only their first bytes are compared."""
+    own = {os.path.basename(path): path for path in _parts(manifest)}
+    with suppress(KeyError, FileNotFoundError):
+        pairs = [(path, own[os.path.basename(path)]) for path in _parts(earlier)]
+        return all(getsize(old) <= getsize(new) and _head(new).startswith(_head(old)) for old, new in pairs)
+    return False
 
 
 def _is_written(manifest: str) -> bool:

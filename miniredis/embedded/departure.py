@@ -9,7 +9,7 @@ import os
 from contextlib import suppress
 from typing import Final
 
-from miniredis.data_folder.folder import SLOW_CLOSE_NOTE, Folder
+from miniredis.data_folder.folder import SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, Folder
 from miniredis.embedded.control import RETRY_S
 from miniredis.embedded.sockets import Sockets
 from miniredis.embedded.threads import warn_later, write_error
@@ -43,20 +43,23 @@ def failed_save(folder: Folder) -> str:
 
 
 def report_save(folder: Folder) -> None:
-    """Raise `OSError` if the last server could not save.  Otherwise log its advice about a slow close, if any."""
+    """Raise `OSError` if the last server could not save.  Otherwise log the warnings that it has left."""
     if failure := failed_save(folder):
         raise OSError(failure)
     if not os.path.exists(folder.private) and unpatched.os.access(folder.private, os.F_OK):
         raise OSError(f"the last save of {folder.path} cannot be awaited while the file system is mocked")
     with suppress(OSError):
-        if advice := folder.read(SLOW_CLOSE_NOTE):
-            warn_later(f"{folder.path}: {advice}")
+        for warning in filter(None, map(folder.read, (SET_ASIDE_NOTE, SLOW_CLOSE_NOTE))):
+            warn_later(f"{folder.path}: {warning}")
 
 
 def report_save_at_exit(folder: Folder) -> None:
     await_stop(folder, MAX_EXIT_WAIT_S)
     if failure := failed_save(folder):
         write_error(failure)
+    with suppress(OSError):
+        if warning := folder.read(SET_ASIDE_NOTE):
+            write_error(f"{folder.path}: {warning}")
 
 
 def remove_sockets(folder: Folder, sockets: Sockets | None) -> None:

@@ -6,10 +6,10 @@ Redis and Valkey take no lock, so these are the only signs that one of them is r
 from __future__ import annotations
 
 import os
-import re
 import signal
 import sys
 from contextlib import suppress
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 from miniredis.operating_system.locks import LockMode, try_lock
@@ -22,6 +22,10 @@ _NETWORK_FILE_SYSTEMS: Final = ("nfs", "cifs", "smb")
 #: In /proc/PID/net: the state of a listening TCP socket, and the flag of a listening Unix socket.
 _TCP_LISTENS: Final = "0A"
 _UNIX_LISTENS: Final = "00010000"
+_OWN_PROGRAMS: Final = ("miniredis-server", "miniredis")
+_SERVER_PROGRAMS: Final = ("redis-server", "valkey-server", *_OWN_PROGRAMS)
+_REDIS_THREAD: Final = "bio_close_file\n"
+_SENTINEL_WORDS: Final = frozenset(("[sentinel]", "--sentinel"))
 
 
 class Listener(NamedTuple):
@@ -29,6 +33,9 @@ class Listener(NamedTuple):
     program: str
     #: HOST:PORT, or the path of a Unix socket.
     address: str
+
+    def is_ours(self) -> bool:
+        return self.program in _OWN_PROGRAMS
 
 
 def has_writer(path: str) -> bool | None:
@@ -83,19 +90,38 @@ def _is_on_network(device: int) -> bool:
     return False
 
 
-def listener_in(folder: str, programs: re.Pattern[str]) -> Listener | None:
-    """One of these programs that listens on a socket and has `folder` as its current one, if this user may see it."""
+def server_in(folder: str) -> Listener | None:
+    """A Redis, Valkey or miniredis that listens and has `folder` as its current one, if this user may see it.
+
+    Redis and Valkey come first.  Sentinels store no keys, so they do not count.
+    """
     pids: list[str] = []
+    found = []
     with suppress(OSError):
         wanted, pids = os.stat(folder), os.listdir("/proc")
     for pid in filter(str.isdigit, pids):
         with suppress(OSError):  # it has ended, or belongs to another user
             if os.path.samestat(os.stat(f"/proc/{pid}/cwd"), wanted):
                 words = _read(f"/proc/{pid}/cmdline").replace("\0", " ").split()
-                program = next(filter(programs.fullmatch, map(os.path.basename, words)), "")
+                program = "" if _SENTINEL_WORDS.intersection(words) else _program_of(pid, words)
                 if program and (addresses := _addresses_of(pid)):
-                    return Listener(int(pid), program, addresses[0])
-    return None
+                    found.append(Listener(int(pid), program, _named_address(addresses, words)))
+    return min(found, key=Listener.is_ours, default=None)
+
+
+def _program_of(pid: str, words: list[str]) -> str:
+    """Packages give Redis other names, such as redis6-server, but leave the names of its threads."""
+    programs = [os.path.basename(word) for word in words]
+    if named := next((each for each in programs if each in _SERVER_PROGRAMS), ""):
+        return named
+    threads = [_read(f"/proc/{pid}/task/{thread}/comm") for thread in os.listdir(f"/proc/{pid}/task")]
+    return programs[0] if programs and _REDIS_THREAD in threads else ""
+
+
+def _named_address(addresses: list[str], words: list[str]) -> str:
+    """The one whose port follows `--port`, or stands in the title that Redis gives its process; else the first."""
+    ports = [word.rpartition(":")[2] for before, word in pairwise(words) if before == "--port" or ":" in word]
+    return next((each for each in addresses if each.rpartition(":")[2] in ports), addresses[0])
 
 
 def _addresses_of(pid: str) -> list[str]:

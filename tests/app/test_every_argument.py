@@ -59,11 +59,14 @@ def start(tmp_path):
     """Starts a server in `tmp_path/data`; returns its process, its port and a client."""
 
     def start(name, *options):
-        command = [sys.executable, "-P", "-m", "miniredis"] if name == "miniredis" else reference_servers.command(name)
+        """`name` is one of SERVERS, or the words that start a program."""
+        if name == "miniredis":
+            name = [sys.executable, "-P", "-m", "miniredis"]
+        command = name if isinstance(name, list) else reference_servers.command(name)[:1]
         port = free_port()
         (tmp_path / "data").mkdir(exist_ok=True)
         place = ["--port", str(port), "--bind", "127.0.0.1", "--dir", str(tmp_path / "data")]
-        words = [command[0], *command[1:][: 3 * (name == "miniredis")], *place, "--repl-diskless-sync-delay", "0"]
+        words = [*command, *place, "--repl-diskless-sync-delay", "0"]
         process = subprocess.Popen(**limited([*words, *options]), env=ENVIRONMENT, stdout=subprocess.DEVNULL)
         stack.callback(process.wait)
         stack.callback(process.kill)
@@ -265,8 +268,9 @@ def test_a_damaged_snapshot_does_not_hide_a_whole_log(run, start, tmp_path):
     assert (status, int(output), "does not load" in errors) == (0, KEYS, True)
 
 
-def test_a_regular_stop_and_copies_of_its_files_raise_no_doubt(run, start, tmp_path, caplog):
-    process, _, client = start("redis8", *LOG)
+@pytest.mark.parametrize("has_preamble", ["yes", "no"])
+def test_a_regular_stop_and_copies_of_its_files_raise_no_doubt(run, start, tmp_path, caplog, has_preamble):
+    process, _, client = start("redis8", *LOG, "--aof-use-rdb-preamble", has_preamble)
     fill(client)
     client.rpush("list", 2, 1)
     stop(process)
@@ -284,6 +288,43 @@ def test_a_server_keeps_the_snapshot_of_a_running_redis(start, tmp_path):
     saved = (tmp_path / "data" / "dump.rdb").read_bytes()
     start("miniredis")[2].save()
     assert (tmp_path / "data" / "dump.rdb.unread-1").read_bytes() == saved
+
+
+def test_a_close_leaves_the_snapshot_of_a_redis_that_was_started_meanwhile(start, tmp_path):
+    with miniredis.open(tmp_path / "data") as db:
+        db.client().set("ours", 1)
+        fill(start("redis8")[2])
+        saved = (tmp_path / "data" / "dump.rdb").read_bytes()
+    assert (tmp_path / "data" / "dump.rdb").read_bytes() == saved
+
+
+@pytest.mark.parametrize(("options", "kept"), [([], "dump.rdb.unread-1"), (LOG, "appendonlydir.unread-1")])
+def test_a_close_says_where_the_data_of_a_redis_that_ran_meanwhile_is(start, tmp_path, caplog, options, kept):
+    with miniredis.open(tmp_path / "data") as db:
+        db.client().set("ours", 1)
+        process, _, client = start("redis8", *options)
+        fill(client)
+        stop(process)
+    assert [kept in message for message in caplog.messages] == [True]
+    caplog.clear()
+    miniredis.open(tmp_path / "data").close()
+    assert not any("set aside" in message for message in caplog.messages)
+
+
+def test_redis_is_known_under_another_name(run, start, tmp_path):
+    (tmp_path / "redis6-server").symlink_to(reference_servers.command("redis8")[0])
+    _, port, client = start([str(tmp_path / "redis6-server")])
+    fill(client)
+    status, _, errors = run("backup", tmp_path / "data", "copy")
+    assert (status, "redis6-server" in errors, errors.endswith(f":{port}\n")) == (1, True, True)
+
+
+def test_a_sentinel_in_the_folder_is_no_user_of_it(run, start, tmp_path):
+    with miniredis.open(tmp_path / "data") as db:
+        fill(db.client())
+    (tmp_path / "sentinel.conf").touch()
+    start([reference_servers.command("redis8")[0], str(tmp_path / "sentinel.conf"), "--sentinel"])
+    assert set(look(run, tmp_path / "data").values()) == {KEYS}
 
 
 @pytest.mark.parametrize("keywords", [{}, {"appendonly": False}], ids=str)

@@ -86,6 +86,18 @@ def test_more_nodes_than_the_cluster_has_are_refused() -> None:
     assert "a cluster of 1 already" in form(joined)[0].getErrorMessage()
 
 
+def test_a_new_node_among_those_of_a_cluster_is_named_at_once() -> None:
+    joined = MemoryCluster()
+    for _ in range(3):
+        joined.add()
+    assert form(joined) == [None]
+    joined.add()
+    outcome: list[Any] = []
+    forming = Forming(NodeLinks(joined), list(joined.nodes)[1:], lambda seconds: Deferred())
+    forming.reach().addCallback(lambda _: forming.run()).addBoth(outcome.append)
+    assert f"none of its nodes on port {max(joined.nodes)}" in outcome[0].getErrorMessage()
+
+
 def test_a_node_that_refuses_to_join_is_named() -> None:
     joined = MemoryCluster()
     first = joined.add()

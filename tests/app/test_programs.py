@@ -109,6 +109,7 @@ def test_the_long_help_and_single_directives_can_be_reached(run: Run, command: s
 
 def test_a_mistyped_subcommand_gets_a_suggestion(run: Run) -> None:
     assert run("miniredis", "imprt", "x.csv")[2].endswith("Did you mean import?")
+    assert run("miniredis", "help", "bakup")[2].endswith("Did you mean backup?\n")
     assert run("miniredis", "version")[2].endswith("Did you mean --version?")
 
 

@@ -24,7 +24,7 @@ from miniredis.app.platform import build_warning, lua_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
 from miniredis.data_folder.copying import keep_line_ends
-from miniredis.data_folder.folder import LOG_FILE, SLOW_CLOSE_NOTE, Directives, Purpose
+from miniredis.data_folder.folder import LOG_FILE, SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, Directives, Purpose
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.embedded.channel import READY, WARNING, WORKER_SUFFIX, Launch
@@ -77,6 +77,8 @@ class EmbeddedProcess(ServerProcess):
         self._is_unused = False
         self._has_tried_shrinking = False
         self._slow_close: SlowClose | None = None
+        #: What was set aside until the end of the start, whose warnings have named it.
+        self._unread_at_start: set[str] = set()
         self._members: Members | None = None
         self._linger = Linger(self._folder, lambda: self.server.engine.time.monotonic_ns() / 1e9)
         self._power_cuts = PowerCuts(self._folder, self.server.persistence.persistence)
@@ -151,6 +153,7 @@ class EmbeddedProcess(ServerProcess):
             return
         self._keep_line_ends()
         with suppress(OSError):  # the disk is full
+            self._unread_at_start = self._folder.unread_names()
             self._folder.note_serving()
         self._power_cuts.keep_note()
         if self._folder.purpose() is Purpose.READING:
@@ -242,6 +245,7 @@ class EmbeddedProcess(ServerProcess):
             *super().stop_steps(),
             ("noting that the log is synced", self._power_cuts.keep_note),
             ("reporting a failed save", self._report_failed_save),
+            ("reporting files that were set aside", self._report_set_aside),
             ("reporting a slow close", self._report_slow_close),
             ("noting the orderly end", self._note_orderly_end),
         ]
@@ -264,6 +268,12 @@ class EmbeddedProcess(ServerProcess):
             with suppress(OSError):
                 self._folder.note_failed_save(f"{cause}; see {LOG_FILE}")
 
+    def _report_set_aside(self) -> None:
+        with suppress(OSError):
+            if kept := sorted(self._folder.unread_names() - self._unread_at_start):
+                news = "Data was set aside while it was open, as happens when Redis runs in the same folder"
+                self._folder.write(SET_ASIDE_NOTE, f"{news}. It is not loaded, and lies in {', '.join(kept)}")
+
     def _report_slow_close(self) -> None:
         if self._slow_close is not None and (advice := self._slow_close.advice(self.server.engine.time.monotonic_ns())):
             self.server.log("warning", advice)
@@ -271,11 +281,12 @@ class EmbeddedProcess(ServerProcess):
                 self._folder.write(SLOW_CLOSE_NOTE, advice)
 
     def _stop_if_saved(self) -> None:
-        """A program that only reads need not wait for a snapshot."""
+        """A program that only reads need not wait for a snapshot, and a running Redis must keep its own."""
         self.server.answer_rest()
         persistence = self.server.persistence.persistence
         is_restart = self._members is not None and self._members.expects_restart
-        is_unwanted = not self._settings.wants_snapshot() and persistence.live.is_log_current()
+        is_wanted = self._settings.wants_snapshot() and self._folder.running_redis() is None
+        is_unwanted = not is_wanted and persistence.live.is_log_current()
         if self._is_unused and (is_unwanted or persistence.is_snapshot_current()):
             self.server.prepare_stop(save=False)
         elif self._is_unused and is_restart and not self.config.flag("appendonly"):

@@ -11,7 +11,7 @@ import socket
 import time
 from contextlib import suppress
 
-from miniredis.data_folder.folder import SLOW_CLOSE_NOTE, Folder
+from miniredis.data_folder.folder import SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, Folder
 from miniredis.embedded import control
 from miniredis.embedded.channel import LOCKED, Launch
 from miniredis.embedded.keywords import WITHHELD
@@ -32,7 +32,7 @@ def succeed(folder: Folder, launch: Launch) -> Launch | None:
         return None
     with suppress(OSError):  # the process that started this one was killed
         os.write(2, LOCKED + b"\n")
-    for name in ("unsaved", SLOW_CLOSE_NOTE, "control.port"):
+    for name in ("unsaved", SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, "control.port"):
         folder.remove(name)
     listening = [] if sockets is None else sockets.listen(sockets.are_inside())
     return launch._replace(sockets=[each.detach() for each in listening])

@@ -92,13 +92,20 @@ class Forming:
         Nodes that already form a cluster are not changed.
         """
         try:
-            known = yield self.ask(0, b"CLUSTER", b"NODES")
-            count = known.count(b"\n")
-            if count == 1 and known.endswith(b"connected\n"):  # no slots follow that word
+            new, count = [], 0
+            for number, port in enumerate(self.ports):
+                known = yield self.ask(number, b"CLUSTER", b"NODES")
+                count = max(count, known.count(b"\n"))
+                if known.count(b"\n") == 1 and known.endswith(b"connected\n"):  # no slots follow that word
+                    new.append(port)
+            if new == self.ports:
                 yield self._meet()
                 yield self._follow()
             elif count < len(self.ports):
                 raise FormingFailed(f"dir has a cluster of {count} already. Give that number, or an empty folder")
+            elif new:
+                advice = "Give the first port of that cluster, put that node's folder back, or give an empty folder"
+                raise FormingFailed(f"dir has a cluster already, but none of its nodes on port {new[0]}. {advice}")
             for number in range(len(self.ports)):
                 yield self._until(number, b"INFO", b"cluster_state:ok", 1)
         finally:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 
 from miniredis.app.programs.help import help_for, print_help
-from miniredis.app.programs.subcommands import SUBCOMMANDS
+from miniredis.app.programs.subcommands import SUBCOMMANDS, suggestion_for
 
 
 def main(words: Sequence[str]) -> int:
@@ -15,4 +16,7 @@ def main(words: Sequence[str]) -> int:
         if SUBCOMMANDS[topics[0]].program and (directives := help_for("miniredis", topics[0])):
             print(f"\nDirectives about {topics[0]}:\n{directives}", end="")
         return status
-    return print_help("miniredis", " ".join(topics))
+    status = print_help("miniredis", topic := " ".join(topics))
+    if status and (suggestion := suggestion_for(topic)):
+        print(suggestion, file=sys.stderr)
+    return status

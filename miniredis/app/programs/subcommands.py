@@ -64,11 +64,16 @@ def complaint_about(word: str) -> str:
     """The error for a first word that looks like a subcommand but is none, nor a file; empty for other words."""
     if not re.fullmatch(r"[^\W\d_]+([-_][^\W\d_]+)*", word) or os.path.lexists(word):
         return ""
+    advice = suggestion_for(word) or "Try miniredis --help"
+    return f"miniredis: '{word}' is neither a subcommand nor a configuration file. {advice}"
+
+
+def suggestion_for(word: str) -> str:
+    """A question that names the nearest subcommand; empty if none is near."""
     from difflib import get_close_matches  # seldom needed
 
     close = get_close_matches(word.lower(), [*SUBCOMMANDS, "--version"], 1)
-    advice = f"Did you mean {close[0]}?" if close else "Try miniredis --help"
-    return f"miniredis: '{word}' is neither a subcommand nor a configuration file. {advice}"
+    return f"Did you mean {close[0]}?" if close else ""
 
 
 def usage() -> str:
