@@ -2,6 +2,7 @@
 
 from collections import Counter
 from importlib import import_module
+from itertools import combinations
 
 from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
 from simulation import directives, thresholds
@@ -37,6 +38,10 @@ FEATURES = {
     "client-limits": 0,
     "guess": 0,
 }
+DRAWN = [name for name, share in FEATURES.items() if share]
+#: Chance alone leaves rare features apart for hundreds of seeds.  So they form five groups, and the ten runs of the
+#: workload `anything` among 100 seeds each have another two of these.
+MEETINGS = [{"log", *first, *second} for first, second in combinations([DRAWN[at::5] for at in range(5)], 2)]
 #: The memory of clients, scripts and empty indexes.
 IDLE_BYTES = 60_000
 USERS = [
@@ -59,6 +64,8 @@ class Plan:
         assert installation in (None, *installations), f"the workload {order[at]} runs only on {workload.installations}"
         self.installation = installation or installations[turn % len(installations)]
         self.features = {name for name, share in FEATURES.items() if chance.random() < share}
+        if self.workload_name == "anything" and not (installation or workloads):
+            self.features |= MEETINGS[turn % len(MEETINGS)]
         if self.features & {"hot-memory", "maxdisk", "maxmemory"} and chance.random() < 0.4:
             self.features.add("bulk")
         self.features = (self.features - {*workload.without.split()}) | {*workload.features.split()}

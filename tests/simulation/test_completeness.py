@@ -2,8 +2,11 @@
 
 import re
 from fnmatch import filter as matching
+from itertools import combinations
 from pathlib import Path
 from pkgutil import resolve_name
+from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,7 +15,7 @@ from mutants.subjects import SUBJECTS
 from simulation import directives, marks, planted, scan, source, templates, thresholds
 from simulation.calls import KINDS, POOLS, is_excused, repertoire
 from simulation.findings import FINDINGS
-from simulation.plan import FEATURES
+from simulation.plan import DRAWN, FEATURES, Plan
 from simulation.threshold_search import thresholds as found_thresholds
 from simulation.whole import ACTIONS
 from simulation.workloads import WORKLOADS
@@ -116,6 +119,15 @@ def test_workloads_name_only_what_exists():
         assert {*workload.kinds.split()} <= {*KINDS}
         assert directives.table(workload.constants).keys() <= constants
         assert all(any(hasattr(each, action) for each in ACTIONS) for action in workload.actions.split())
+
+
+@pytest.mark.parametrize("first", [1, 1002, 710_000])
+def test_each_pair_of_features_occurs_within_100_seeds(first):
+    missing = set(combinations(sorted(DRAWN), 2))
+    for seed in range(first, first + 100):
+        world = SimpleNamespace(seed=seed, chance=lambda purpose, seed=seed: Random(f"{seed} {purpose}"))
+        missing -= set(combinations(sorted(Plan(world).features), 2))
+    assert missing == set()
 
 
 def test_the_scan_knows_each_query():
