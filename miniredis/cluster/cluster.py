@@ -80,6 +80,7 @@ class Cluster(LocalNode):
         add_figures(self, self.migrations)
         if engine.role.replication is not None:
             engine.role.replication.cluster_node_id = lambda: self.view.myself.id
+            engine.role.replication.cluster_shard_ids = self._shard_ids
             engine.role.replication.is_spare_node = lambda: not self.view.myself.slots
 
     def begin(self) -> None:
@@ -89,6 +90,9 @@ class Cluster(LocalNode):
         self.world.begin()
         self.ownership.begin()
         self.participant.settle()
+
+    def _shard_ids(self) -> list[bytes]:
+        return [self.view.myself.shard_id, self.view.myself.head().shard_id]
 
     def _answer_inquiry(self, session: Session, question: bytes) -> object:
         self.migrations.cancel_imports(parse_record(question).slots(Kind.OFFER))

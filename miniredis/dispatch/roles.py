@@ -63,6 +63,8 @@ class Replication:
         self.on_acknowledged: list[Callable[[], None]] = []
         #: Returns the ID of this server's cluster node; empty outside of a cluster.
         self.cluster_node_id: Callable[[], bytes] = _no_node
+        #: Returns the shard IDs of this node and of its primary, which can differ for a while; none outside a cluster.
+        self.cluster_shard_ids: Callable[[], list[bytes]] = list
         #: Returns whether this server is a cluster node without slots.
         self.is_spare_node: Callable[[], bool] = lambda: False
 

@@ -137,6 +137,17 @@ async def test_the_record_of_a_log_outlasts_a_sync_that_has_emptied_only_the_mem
     assert replica.figure("replica_has_data") == record
 
 
+@pytest.mark.medium
+@pytest.mark.parametrize(("is_moved", "record"), [(False, "1"), (True, "0")])
+async def test_a_snapshot_counts_only_in_its_own_shard(site, is_moved, record):
+    own, other, replica = await site.start_cluster(1, 0)
+    await replica.run("SAVE", f"CLUSTER REPLICATE {(other if is_moved else own).node_id()}")
+    own.kill()
+    other.kill()
+    await restart(replica)
+    assert replica.figure("replica_has_data") == record
+
+
 async def test_wait_counts_a_first_replica_only_when_it_has_acknowledged(site):
     primary = await site.start()
     await primary.run("SET k v")
