@@ -33,6 +33,9 @@ COMMAND_REFUSED: Final = ProblemKind(
 ADDRESS_NOT_CERTIFIED: Final = ProblemKind(
     "sentinel_announces_uncertified_address", "Set sentinel announce-hostnames yes on all sentinels."
 )
+REPLICA_CONTESTED: Final = ProblemKind(
+    "sentinel_replica_contested", "Send SENTINEL RESET to each sentinel of the group that the replica has left."
+)
 NO_FAILOVER: Final = ProblemKind(
     "sentinel_cannot_fail_over", "Start the missing sentinels or replicas, and mend their problems.", grace_ms=20_000
 )
@@ -73,6 +76,10 @@ class SentinelHealth:
                 yield Finding(COMMAND_REFUSED, subject, _first_refusal(instance), _refusal_remedy(instance))
             if link.address_refusal:
                 yield Finding(ADDRESS_NOT_CERTIFIED, subject, _uncertified(instance))
+            if instance.primary is not None and _has_left_again(self.sentinel, instance.primary, instance):
+                other = address_text(instance.primary_host, instance.primary_port)
+                cause = f"It follows {other} again, after this sentinel has brought it back from there"
+                yield Finding(REPLICA_CONTESTED, subject, cause, _contest_remedy(instance.primary))
 
     def could_a_failover_happen(self) -> Iterator[Finding]:
         for primary in self.sentinel.primaries.values():
@@ -163,6 +170,21 @@ def _alias_remedy(primary: Instance) -> str:
     )
 
 
+def _has_left_again(sentinel: Sentinel, primary: Instance, replica: Instance) -> bool:
+    host, port = replica.primary_host, replica.primary_port
+    if replica.recalled_from != (host, port) or not 0 < replica.recalled_ms < replica.primary_changed_ms:
+        return False
+    is_outside = not primary.address.is_at(host, port) and sentinel.find_replica(primary, host, port) is None
+    return is_outside and replica.reported_role == Role.REPLICA
+
+
+def _contest_remedy(primary: Instance) -> str:
+    return (
+        f"If it belongs there, send SENTINEL RESET {primary.name} to each sentinel now.  If not, correct its "
+        "replicaof, and reset the sentinels of that server while it follows this primary."
+    )
+
+
 def _refusal_remedy(instance: Instance) -> str:
     if "channel" in _first_refusal(instance):
         return "Allow the sentinel's user the channel of hellos with ACL SETUSER name &__sentinel__:hello."
@@ -238,6 +260,8 @@ def _why_no_successor(sentinel: Sentinel, primary: Instance, now_ms: int) -> tup
     if not primary.replicas and primary.has_nameless_replica:
         reason = f"A replica of the {_title(primary)} has not told its port"
         return reason, "Allow the user of that replica +replconf on the primary."
+    if not primary.replicas and _link_failure(primary) == NO_PRIMARY:
+        return f"The {_title(primary)} is not usable. {NO_PRIMARY}", _link_remedy(primary, NO_PRIMARY)
     reasons = []
     for replica in sorted(primary.replicas.values(), key=lambda each: each.priority == 0):
         found = objection(sentinel, primary, replica, now_ms)

@@ -269,6 +269,9 @@ class Instance:
         self.origins: set[bytes] = set()
         self.is_over_limit = False
         self.primary_changed_ms: int = now_ms
+        #: The server outside of the group from which this sentinel has last ordered it back, and when.
+        self.recalled_from = ("", 0)
+        self.recalled_ms: int = 0
         self.reconf = Reconfiguration.NONE
         self.reconf_sent_ms: int = 0
         #: It was the primary before the last failover and has not reported another role since.

@@ -409,6 +409,8 @@ def _replica_follows_another(sentinel: Sentinel, primary: Instance, replica: Ins
         and now_ms - replica.primary_changed_ms > patience_ms
         and sentinel.follow(replica, primary.address)
     ):
+        if sentinel.find_replica(primary, replica.primary_host, replica.primary_port) is None:
+            replica.recalled_from, replica.recalled_ms = (replica.primary_host, replica.primary_port), now_ms
         sentinel.event("notice", "+fix-slave-config", replica)
 
 

@@ -195,3 +195,29 @@ async def test_a_step_of_the_wall_clock_changes_nothing_for_a_sentinel(site, ste
     assert primary.is_primary and (await sentinel.run("SENTINEL CKQUORUM m")).startswith(b"OK")
     await sentinel.run("SENTINEL FAILOVER m")
     await replica.shows(role="master")
+
+
+@ends_healthy
+async def test_a_replica_is_moved_to_another_group_without_a_reset(site):
+    primary, replica = await start_pair(site)
+    other = await site.start()
+    sentinel = await site.start_sentinel(primary, 1, "sentinel failover-timeout m 2000")
+    await sentinel.run("SENTINEL DEBUG info-period 500")
+    await replica.run(f"REPLICAOF {other.host} 6379")
+    await stays_healthy(site, 4)  # one such order is simply undone
+    await replica.shows(20, master_host=primary.host)
+    await site.sleep(1)
+    await sentinel.run("SENTINEL SET m failover-timeout 60000")
+    await replica.run(f"REPLICAOF {other.host} 6379")
+    await lists(sentinel, "sentinel_replica_contested", other.host, "SENTINEL RESET m")
+    await sentinel.run("SENTINEL RESET m")
+
+
+@ends_healthy
+async def test_the_only_watched_server_is_a_replica(site):
+    primary, watched = await site.start(), await site.start()
+    sentinel = await site.start_sentinel(watched)
+    await watched.run(f"REPLICAOF {primary.host} 6379")
+    await site.until(lambda: "+sdown" in sentinel.log(), 40)
+    assert b"does not act as a primary" in await sentinel.reply("SENTINEL CKQUORUM m")
+    await watched.run("REPLICAOF NO ONE")
