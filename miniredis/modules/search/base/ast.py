@@ -49,6 +49,8 @@ class PlainText(Node):
     def __init__(self, text: bytes) -> None:
         super().__init__()
         self.text = text
+        #: The default stopwords in it.  They are not indexed, but words that have their letters with accents are.
+        self.stopwords: dict[bytes, Forms] = {}
 
 
 class Forms(Word):
@@ -62,6 +64,9 @@ class Forms(Word):
         self.overlapping: dict[bytes, int] = {}
         #: The forms of the word without its accents; None if it has none.
         self.bare: Forms | None = None
+        #: Of an abbreviation: the terms in a row that it has with stops, and their share of its weight.
+        self.letters: list[bytes] = []
+        self.letters_share: float = 0.0
 
     def add_disjoint(self, term: bytes, mask: int) -> None:
         self.disjoint[term] = self.disjoint.get(term, 0) | mask

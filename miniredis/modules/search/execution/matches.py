@@ -141,7 +141,7 @@ class Matches:
         plain_words = 0
         for text in self.plain_texts:
             plain_words += len(text.children)
-            yield from planner.plain_words().count(text.children)
+            yield from planner.plain_words().count(planner.plain_words().words_of(text))
         subqueries: list[Subquery] = []
         planner.split(tree, subqueries)
         self.nodes = planner.nodes

@@ -14,14 +14,14 @@ from typing import Final
 
 from miniredis.modules.search.analysis.tokenizer import STEM_MARK
 from miniredis.modules.search.analysis.word_parts import BARE_MARK, marked_as_bare
-from miniredis.modules.search.base.ast import ALL_FIELDS, Forms, Node
+from miniredis.modules.search.base.ast import ALL_FIELDS, Forms, Node, PlainText
 from miniredis.modules.search.base.long_work import Steps, run_to_end
-from miniredis.modules.search.execution.combined_iterators import UnionIterator
+from miniredis.modules.search.execution.combined_iterators import IntersectionIterator, UnionIterator
 from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, Budget, DocIterator
 from miniredis.modules.search.execution.matcher import matcher_of
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.scoring import Scorer, Similarity
-from miniredis.modules.search.execution.word_forms import FormIterator, FormsIterator
+from miniredis.modules.search.execution.word_forms import FormIterator, FormsIterator, LetterIterator
 from miniredis.modules.search.index.form_counts import FormCount
 from miniredis.modules.search.index.search_index import SearchIndex
 
@@ -57,6 +57,12 @@ class PlainWords:
         self._counts: dict[int, FormCount] = {}
         #: By the id() of a node: the terms that share its weight.
         self._shares: dict[int, list[Forms]] = {}
+
+    def words_of(self, text: PlainText) -> list[Node]:
+        words = list(text.children)
+        if self._has_accents:
+            words.extend(text.stopwords.values())
+        return words
 
     def count(self, nodes: list[Node]) -> Steps:
         """Count the occurrences of some words."""
@@ -156,14 +162,31 @@ class PlainWords:
         if id(node) not in self._shares:
             run_to_end(self.count([node]))
         shares = self._shares[id(node)]
-        if len(shares) == 1:
+        if len(shares) == 1 and not node.letters:
             return self._term(node)
         found: list[DocIterator] = [term for each in shares if (term := self._term(each)) is not None]
+        dotted = self._dotted(node, self._counts[id(shares[-1])].documents) if node.letters else None
+        if dotted is not None:
+            found.append(dotted)
         if len(found) <= 1:
             return found[0] if found else None
         union = UnionIterator(found, 1.0, first_only=False)
         union.has_word_distance = False
         return union
+
+    def _dotted(self, node: Forms, with_word: int) -> DocIterator | None:
+        """The letters of an abbreviation in a row.  Together they score as the word, if any document has that."""
+        letters: list[DocIterator] = []
+        mask = node.mask & self._options.mask
+        for term in node.letters:
+            postings = self._index.terms.present(term)
+            if postings is None or not mask:
+                return None
+            letter = LetterIterator(term, postings, mask, self._documents, self._budget)
+            letter.with_word = with_word or letter.with_word
+            letters.append(letter)
+        weight = node.weight * node.letters_share / len(letters)
+        return IntersectionIterator(letters, weight, 0, in_order=True, budget=self._budget)
 
     def _term(self, node: Forms) -> FormsIterator | None:
         count = self._counts[id(node)]

@@ -218,7 +218,8 @@ class Planner:
         return None
 
     def _plain_text(self, node: PlainText) -> DocIterator | None:
-        found = [iterator for child in node.children if (iterator := self.find(child)) is not None]
+        words = self.plain_words().words_of(node)
+        found = [iterator for child in words if (iterator := self.find(child)) is not None]
         if not found:
             return None
         union = any_of(found, node.weight, self.budget)

@@ -27,6 +27,17 @@ class FormIterator(TermIterator):
         return sum(gains) + (len(self.positions()) - len(gains)) * min(gains)
 
 
+class LetterIterator(TermIterator):
+    """A letter of an abbreviation with stops.  It is as rare as the abbreviation, which `with_word` documents have."""
+
+    def __init__(self, term: bytes, postings: Postings, mask: int, documents: int, budget: Budget) -> None:
+        super().__init__(term, postings, mask, 1.0, documents, budget)
+        self.with_word: int = postings.living
+
+    def idf(self, similarity: Similarity) -> float:
+        return similarity.idf(self._documents, self.with_word)
+
+
 class FormsIterator(UnionIterator):
     """Documents with any form of a word.  The first `disjoint` forms never share a position; see `Forms`."""
 

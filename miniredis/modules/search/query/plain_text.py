@@ -31,6 +31,10 @@ WORDS_AT_ONCE: Final = 100
 FUNCTION_WORD_WEIGHT: Final = 0.1
 #: An abbreviation such as "U.S.", which documents also write without the stops.
 _dotted: Final = re.compile(rb"(?<![\w.])[A-Za-z](?:\.[A-Za-z]\b)+")
+#: One that documents may write with them.  Two letters meet too often by chance, as those of "ID" do in "I'd".
+_undotted: Final = re.compile(rb"(?<![\w\x80-\xff])[A-Z]{3,6}(?![\w\x80-\xff])")
+#: What the spelling with stops counts for an abbreviation that was typed without them.
+OTHER_SPELLING_SHARE: Final = 0.5
 #: The value of `expander` with which words have no other forms.
 NO_KIND: Final = b"NONE"
 
@@ -60,6 +64,8 @@ class PlainAnalysis:
                 self._phonetic |= node.mask & 1 << field.text_number
         self._has_stems = expander in (EVERY_KIND, STEMS) and self._stemmed != 0
         self._by_stem: dict[bytes, Forms] = {}
+        #: The abbreviations so far, each with the `letters_share` of its node.
+        self._abbreviations: dict[bytes, float] = {}
 
     def run(self) -> Steps:
         """Raises an error reply."""
@@ -77,7 +83,13 @@ class PlainAnalysis:
             yield
 
     def _weighted_words(self, text: bytes) -> list[tuple[bytes, float]]:
-        joined = [each.replace(b".", b"").lower() for each in _dotted.findall(text)] if b"." in text else []
+        dotted: list[bytes] = _dotted.findall(text) if b"." in text else []
+        joined = [each.replace(b".", b"").lower() for each in dotted]
+        for undotted in _undotted.findall(text):
+            self._abbreviations.setdefault(undotted.lower(), OTHER_SPELLING_SHARE)
+        for written in dotted:
+            if written.isupper():  # "e.g." names nothing
+                self._abbreviations[written.replace(b".", b"").lower()] = 1.0
         if not self._has_function_words:
             return [(word, 1.0) for word in self._words(text) + joined]
         contracted: list[bytes] = []
@@ -100,12 +112,12 @@ class PlainAnalysis:
 
     def _words(self, text: bytes) -> list[bytes]:
         stemmer = self._stemmer
-        if not has_parts(text):
+        if not has_parts(text) and self._language != b"turkish":
             return segmented_words(text, stemmer.segmenter)
         found: list[bytes] = []
         for written in written_words(text):
             if written.isalnum():
-                found.append(written.lower())
+                found.append(self._in_lower_case(written))
                 continue
             reading = reading_of(written, stemmer)
             found += reading.words
@@ -115,18 +127,26 @@ class PlainAnalysis:
                 found += [word for word in reading.whole if word not in known]
         return found
 
+    def _in_lower_case(self, written: bytes) -> bytes:
+        """Of a word in ASCII.  The stopwords and synonyms of an index have "i" for "I" in every language."""
+        word = written.lower()
+        if self._language != b"turkish" or word in self._stopwords or word in self._definition.synonyms:
+            return word
+        return written.replace(b"I", b"\xc4\xb1").lower()
+
     def _add_word(self, word: bytes, weight: float) -> None:
         segmenter = self._stemmer.segmenter
         simplified = word if segmenter is None else segmenter.simplified(word)
         mask = self._node.mask
         if word in self._stopwords or simplified in self._stopwords:
-            # The default stopwords are English, so in another language this may be a word without its accents.
-            if self._language != b"english" and self._definition.stopwords is None and segmenter is None:
-                self._alone(word, weight, mask)
+            if self._definition.stopwords is None and segmenter is None:
+                self._add_stopword(word)
             return
         forms = self._with_stem(word, weight) if segmenter is None else self._alone(simplified, weight, mask)
         forms.add_overlapping(word, mask)
         bare = without_accents(word)
+        if bare in self._abbreviations and not self._definition.no_offsets:
+            self._add_letters(forms, bare)
         # The Turkish stemmer adds accents.
         if bare != word or (self._language == b"turkish" and self._has_stems):
             self._add_bare(forms, word, bare)
@@ -143,6 +163,23 @@ class PlainAnalysis:
             sound = shared_phonetic().term(word)
             if sound:
                 self._alone(sound, weight, self._phonetic).expanded = True
+
+    def _add_stopword(self, word: bytes) -> None:
+        """It may be a word of another language without its accents.  An English index seldom has that language."""
+        forms = self._node.stopwords.get(word)
+        if forms is None:
+            forms = self._node.stopwords[word] = Forms(word)
+            forms.mask = self._node.mask
+            forms.weight = FUNCTION_WORD_WEIGHT if self._language == b"english" else 1.0
+            forms.add_disjoint(word, forms.mask)
+
+    def _add_letters(self, forms: Forms, word: bytes) -> None:
+        """The index has neither the stops nor the stopword "a", so enough other letters must be left."""
+        share = self._abbreviations[word]
+        letters = [word[at : at + 1] for at in range(len(word)) if word[at : at + 1] not in self._stopwords]
+        needed = 2 if share == 1.0 or b"".join(letters) == word[:2] else 3
+        if len(set(letters)) >= needed and share > forms.letters_share:
+            forms.letters, forms.letters_share = letters, share
 
     def _with_stem(self, word: bytes, weight: float) -> Forms:
         mask = self._node.mask

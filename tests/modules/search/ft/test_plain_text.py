@@ -349,8 +349,47 @@ def test_forms_of_one_word_score_the_same(language: str, forms: list[str]) -> No
         assert (len(found), len(set(found.values()))) == (len(forms), 1), text
 
 
-def test_an_english_stopword_finds_an_accented_word_of_another_language() -> None:
-    assert list(scores(indexed("LANGUAGE french SCHEMA t TEXT", "thé vert", "the end"), "the")) == ["0"]
+def test_a_turkish_capital_i_has_no_dot() -> None:
+    client = indexed("LANGUAGE turkish SCHEMA t TEXT", "kir", "k\u0131r", "IBM")
+    assert [list(scores(client, text)) for text in ("KIR", "kir", "IBM")] == [["1", "0"], ["0", "1"], ["2"]]
+    ask(client, "FT.SYNUPDATE i group IBM blue")
+    ask(client, "HSET 3 t blue")
+    assert "3" in scores(client, "IBM")
+
+
+@pytest.mark.parametrize("language", ["french", "english"])
+def test_an_english_stopword_finds_an_accented_word_of_another_language(language: str) -> None:
+    client = indexed(f"LANGUAGE {language} SCHEMA t TEXT", "thé vert", "the end", "bé ăn")
+    assert [list(scores(client, text)) for text in ("the", "be an")] == [["0"], ["2"]]
+    assert parsed(client.call(*command("FT.SPELLCHECK i", PLAIN, "the"))) == []
+    assert b"<b>" in client.call(*command("FT.SEARCH i", PLAIN, "the", "HIGHLIGHT"))
+
+
+def test_a_stopword_counts_little_in_english_and_nothing_in_a_list_of_the_index() -> None:
+    texts = ("à", "lamp", "lamp", "lamp")
+    assert list(scores(indexed("SCHEMA t TEXT", *texts), "a lamp")) == ["1", "2", "3", "0"]
+    assert scores(indexed("STOPWORDS 1 a SCHEMA t TEXT", *texts), "a") == {}
+
+
+@pytest.mark.parametrize(("dotted", "joined"), [("U.S.A.", "USA"), ("N.A.T.O.", "NATO"), ("U.S.S.R.", "USSR")])
+@pytest.mark.parametrize("copies", [(1, 1), (1, 9), (9, 1)])
+def test_an_abbreviation_finds_both_spellings_and_its_own_first(dotted, joined, copies) -> None:
+    texts = [f"made in {dotted}"] * copies[0] + [f"made in {joined}"] * copies[1]
+    client = indexed("SCHEMA t TEXT", *texts, "size S, size U", "it's Bob's")
+    first, last = "0", str(len(texts) - 1)
+    for text, own, other in ((dotted, first, last), (joined, last, first)):
+        found = scores(client, text, options="LIMIT 0 20")
+        assert found[own] > found[other], text
+    assert len(found) == len(texts)
+    assert list(scores(indexed("SCHEMA t TEXT", dotted), joined)) == ["0"]
+
+
+@pytest.mark.parametrize(
+    ("options", "document", "text"),
+    [("", "I'd", "ID AID"), ("", "C and D", "CD CAD"), ("", "C's", "CSS"), ("NOOFFSETS", "I see B, F", "FBI")],
+)
+def test_letters_that_meet_by_chance_are_no_abbreviation(options: str, document: str, text: str) -> None:
+    assert scores(indexed(f"{options} SCHEMA t TEXT", document), text) == {}
 
 
 def test_an_emoji_alone_finds_itself() -> None:
