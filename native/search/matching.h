@@ -31,7 +31,7 @@ typedef struct Part {
     int kind;
     /* For windows.h: the number of its sheet, and whether it has matches in the current window. */
     int sheet, is_in_window;
-    /* For windows.h: the BM25 that a word would add to the whole query with an infinite frequency. */
+    /* For windows.h: the BM25 that its words would add to the whole query with infinite frequencies. */
     float highest;
     /* For LISTED and MARKED, the weight is the score. */
     double weight, idf;

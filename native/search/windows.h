@@ -6,7 +6,8 @@
  * The exact total needs all postings decoded, but matches whose scores must be too low are only counted.  This is the
  * test of WAND: Broder and others, "Efficient query evaluation using a two-level retrieval process" (2003).  The upper
  * bound of a posting is its BM25 at the rounded length of its document.  That is in a byte which is read anyway, whereas
- * the exact length would be a cache miss.
+ * the exact length would be a cache miss.  The words of a union that add least are read only for the documents that may
+ * reach the top with their help, and for those that no other word has matched: MaxScore, also of Turtle and Flood.
  *
  * Here the state of a part is only a lower bound, and heaps are not kept: rewind the parts before `advance`.
  */
@@ -26,6 +27,11 @@
 #define BYTE_WORK 6
 /* Higher frequencies have the bound of an infinite one. */
 #define LOW_FREQUENCIES 32
+/* The minor children of a union have at most this share of the needed score; with more, too many documents promise.
+ * Each matches at least one document in so many, since a rarer word has hardly a block that could be passed over.
+ */
+#define MINOR_SHARE 0.5f
+#define MINOR_PERIOD 4
 /* `living_mark` in doc_table.py: the byte of a document is 0, or 1 plus twice the class of its length. */
 #define LENGTH_CLASSES 128
 #define LEAST_LENGTH(class) ((class) < 16 ? (class) : (8 + (class) % 8) << ((class) / 8 - 1))
@@ -35,8 +41,8 @@ typedef struct {
 } Bits;
 
 typedef struct {
-    /* The first document of the page, and the one after the window. */
-    uint64_t base, end;
+    /* The first document of the page, the one after the window, and the last one of the query. */
+    uint64_t base, end, last;
     int has_scores;
     /* The sum of bounds that makes a document `promising`. */
     float needed;
@@ -106,7 +112,7 @@ assign_sheets(Part *part, int depth, int *count)
     return *count <= MAX_WINDOW_PARTS && depth < MAX_WINDOW_DEPTH && part->kind != PHRASE && !signbit(part->weight);
 }
 
-/* Sets `highest` for the words below a part whose score counts `scale` times; returns the most that all else adds. */
+/* Sets `highest` in and below a part whose score counts `scale` times; returns the most that all else adds. */
 static double
 weigh_words(Part *part, double scale)
 {
@@ -120,8 +126,10 @@ weigh_words(Part *part, double scale)
         part->highest = (float)(scale * part->idf * (K1 + 1.0));
     else if (part->children == NULL)
         return scale * (K1 + 1.0);
-    for (size_t at = 0; at < part->count; at++)
+    for (size_t at = 0; at < part->count; at++) {
         others += weigh_words(&part->children[at], scale);
+        part->highest += part->children[at].highest;
+    }
     return others;
 }
 
@@ -173,6 +181,7 @@ open_window(Window *window, const uint8_t *alive, uint64_t first, uint64_t last)
     const size_t low = first % PAGE, high = (size_t)Py_MIN(last - (first - low), PAGE - 1);
     window->base = first - low;
     window->end = window->base + high + 1;
+    window->last = last;
     window->alive = alive + window->base;
     window->all = window->promising = NO_BITS;
     memset(&window->all.rows[low / 64], 255, 8 * (high / 64 - low / 64 + 1));
@@ -192,14 +201,15 @@ next_bit(const Bits *bits, uint64_t place)
     return 64 * row + __builtin_ctzll(left);
 }
 
-/* The last of at least one bit. */
+/* The last bit up to `place`; there must be one. */
 static inline uint64_t
-last_bit(const Bits *bits)
+previous_bit(const Bits *bits, uint64_t place)
 {
-    size_t row = ROWS - 1;
-    while (!bits->rows[row])
-        row--;
-    return 64 * row + 63 - __builtin_clzll(bits->rows[row]);
+    size_t row = (size_t)place / 64;
+    uint64_t left = bits->rows[row] & UINT64_MAX >> (63 - place % 64);
+    while (!left)
+        left = bits->rows[--row];
+    return 64 * row + 63 - __builtin_clzll(left);
 }
 
 /* Clears the bits that are not `among` others; returns whether any are left. */
@@ -290,28 +300,94 @@ note_block(Part *part, Window *window, uint32_t last)
         note_postings(part, window, last, 0, 0, 0);
 }
 
-/* Reads the postings of a word `among` some documents, and others of their blocks.  This and the next function return a
+/* Reads the postings of a word `among` some documents, and others between them.  This and the next function return a
  * number before which the part has no more matches.
  */
 static uint64_t
 match_word(Part *part, Window *window, const Bits *among)
 {
     Cursor *const cursor = &part->cursor;
-    const uint64_t base = window->base, last = last_bit(among);
+    const uint64_t base = window->base, last = previous_bit(among, PAGE - 1);
     uint64_t place = 0;
     while (place <= last && seek_posting(cursor, &part->postings->list, (uint32_t)(base + next_bit(among, place)),
                                          &window->matching->work)) {
         const uint8_t *const start = cursor->at;
         if (cursor->number - base > last)
             break;
-        note_block(part, window, (uint32_t)last);
+        place = previous_bit(among, Py_MIN(cursor->last - base, last));
+        if (cursor->number - base <= place)
+            note_block(part, window, (uint32_t)place);
         window->matching->work += MOVE_WORK + BYTE_WORK * Py_MIN(cursor->at - start, BLOCK_BYTES);
-        place = cursor->number - base + 1;
+        place++;
     }
     return last_number(&part->postings->list) < window->end ? PAST_END : cursor->number;
 }
 
 static int match_window(Part *part, Window *window, const Bits *among);
+
+/* Adds the matches of a child `among` at least one document to those of its parent; returns the child's NEXT. */
+static inline uint64_t
+add_child(Part *child, Window *window, const Bits *among, Bits *matched)
+{
+    if (match_window(child, window, among))
+        EACH_ROW(row)
+            matched->rows[row] |= MATCHED(child)->rows[row];
+    return NEXT(child);
+}
+
+/* Sorts the heap of a union by `highest`.  Returns how many of its first children are minor, and what they add. */
+static size_t
+count_minor(Part *part, const Window *window, float *sum)
+{
+    Part **const sorted = part->heap;
+    size_t count = 0;
+    for (size_t at = 1; at < part->count; at++) {
+        Part *const child = sorted[at];
+        size_t place = at;
+        for (; place > 0 && sorted[place - 1]->highest > child->highest; place--)
+            sorted[place] = sorted[place - 1];
+        sorted[place] = child;
+    }
+    for (*sum = 0.0f; count < part->count && most_matches(sorted[count]) >= window->last / MINOR_PERIOD; count++) {
+        if (!(*sum + sorted[count]->highest <= MINOR_SHARE * window->needed))
+            break;
+        *sum += sorted[count]->highest;
+    }
+    return count;
+}
+
+/* Matches a union that is the whole query.  Its minor children may lack matches that are not promising. */
+static uint64_t
+match_by_bounds(Part *part, Window *window)
+{
+    Bits *const matched = MATCHED(part), wanted;
+    const float needed = window->needed;
+    float minor_sum;
+    const size_t minors = count_minor(part, window, &minor_sum);
+    uint64_t next = PAST_END;
+    window->needed = needed - minor_sum;
+    for (size_t at = minors; at < part->count; at++) {
+        const uint64_t its = add_child(part->heap[at], window, &window->all, matched);
+        next = Py_MIN(next, its);
+    }
+    window->needed = INFINITY;
+    for (size_t at = 0; at < minors; at++) { /* the most frequent word first, since it leaves least to the others */
+        uint64_t its = window->end;
+        EACH_ROW(row)
+            wanted.rows[row] = ~matched->rows[row] | window->promising.rows[row];
+        if (keep_bits(&wanted, &window->all))
+            its = add_child(part->heap[at], window, &wanted, matched);
+        else
+            part->heap[at]->is_in_window = 0;
+        next = Py_MIN(next, its);
+    }
+    wanted = window->promising;
+    window->promising = NO_BITS;
+    EACH_BIT(place, &wanted)
+        if (window_bounds[place] >= needed)
+            SET_BIT(&window->promising, place);
+    return next;
+}
 
 static uint64_t
 match_children(Part *part, Window *window, const Bits *among)
@@ -330,11 +406,11 @@ match_children(Part *part, Window *window, const Bits *among)
         *matched = *among;
         return next;
     }
+    if (part->kind == UNION && part->sheet == 0 && window->needed < INFINITY)
+        return match_by_bounds(part, window);
     for (; child < end; child++) {
-        if (match_window(child, window, among))
-            EACH_ROW(row)
-                matched->rows[row] |= MATCHED(child)->rows[row];
-        next = Py_MIN(next, NEXT(child));
+        const uint64_t its = add_child(child, window, among, matched);
+        next = Py_MIN(next, its);
     }
     if (part->kind != NOT && part->kind != OPTIONAL)
         return next;

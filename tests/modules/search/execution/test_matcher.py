@@ -182,6 +182,21 @@ def test_matches_that_must_score_too_low_are_still_counted(highest_own_score: fl
             both_ways(ranked, index, query, Scorer.BM25_STANDARD, wanted, by_name)
 
 
+def test_frequent_words_count_and_score_although_they_are_read_in_part(both_ways: Callable) -> None:
+    random = Random(3)
+    index = SearchIndex(parse_definition(b"i", SCHEMA.split()))
+    words = [b"w%d" % rank for rank in range(1, 300)]
+    weights = [1 / rank for rank in range(1, 300)]
+    for number in range(4 * PAGE):
+        values = [b" ".join(random.choices(words, weights, k=random.randint(1, 20))) for _ in range(2)]
+        index.put(b"%d" % (number - 5 * (number % 9 == 8)), [*values, None, None, None], 1.0, b"english", None)
+    for _ in range(examples(25)):
+        parts = [word.decode() for word in random.choices(words, weights, k=random.randint(2, 10))]
+        parts[0] = random.choice(["%s", "%s", "-%s", "@b:%s", "(%s w2)", "%s=>{$weight: 0.2}"]) % parts[0]
+        query = "|".join(f"({part})" for part in parts)
+        both_ways(ranked, index, query, Scorer.BM25_STANDARD, random.choice([3, 10, 40]), False)
+
+
 @pytest.mark.parametrize("distance", [4, 200], ids=["windows", "one by one"])
 @pytest.mark.parametrize(
     ("frequency", "length", "own_score"), [(1, 1, 1.0), (1, 400, 9.0), (3, 40, 1.0), (32, 300, 1.0), (128, 400, 1.0)]
