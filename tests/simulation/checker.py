@@ -28,6 +28,7 @@ from simulation.promises import Promises
 from simulation.room import Room
 from simulation.story import shown
 from simulation.wire import Error
+from simulation.world import Cause
 
 DROPPING = (b"ft.drop", b"ft._drop")
 #: Writes that change keys which they do not name.
@@ -63,7 +64,14 @@ class Checker:
         self._new_entries: dict = {}
         #: If set, the next write that it accepts raises an exception when it has done its work.
         self.injects: Callable[[object], bool] | None = None
+        self._injected_s = -1.0
+        self.engine.storage.on_unlogged_change.append(self._note_unlogged_change)
         self._wrap_commands()
+
+    def _note_unlogged_change(self) -> None:
+        """If a failed command has not declared what it writes, the replicas are cut off and get all data again."""
+        if self._injected_s == self.world.now:
+            self.site.strike(Cause.FAILOVER, *self.site.mates_of(self.machine))
 
     def _wrap_commands(self) -> None:
         for command in self.engine.commands:
@@ -164,7 +172,7 @@ class Checker:
         connection = self.site.connections.get(session.connection.peer)
         is_plain = command.flags & WRITE and call.is_compared and not isinstance(call.reply, Deferred)
         if connection and not connection.id and is_plain and self.injects(command):
-            self.injects = None
+            self.injects, self._injected_s = None, self.world.now
             self.mirror.errors += 1
             connection.requests[session.commands_run - 1].foreseen = (b"ERR internal error",)
             self.world.reach("a command fails by a defect")
