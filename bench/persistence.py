@@ -2,7 +2,7 @@
 """Measures the cost of persistence, beside the better of Redis 8 and Valkey in the same run.
 
     throughput of SET with appendfsync everysec / our own without a log (rounds in turn, medians)
-    throughput of SET with appendfsync always, 50 clients / the reference's
+    throughput of SET with appendfsync always, 1 and 50 clients / the reference's
     seconds of SAVE, of loading the RDB file and of loading the append-only file / the reference's
     the longest time of a GET during BGSAVE and BGREWRITEAOF
 
@@ -94,8 +94,8 @@ def sets_per_second(port: int, clients: int, requests: int, pipeline: int) -> fl
     return float(text.splitlines()[-1].split(",")[1].strip('"'))
 
 
-def compare_throughput(ours: str, rounds: int, requests: int) -> list[float]:
-    """Print the cost of ``everysec``; returns the SETs a second with ``always`` of our server and of the reference."""
+def compare_throughput(ours: str, rounds: int, requests: int) -> list[list[str]]:
+    """Print the cost of ``everysec``; returns the rows for ``always``."""
     for pipeline in (1, 16):
         plain: list[float] = []
         logged: list[float] = []
@@ -113,9 +113,13 @@ def compare_throughput(ours: str, rounds: int, requests: int) -> list[float]:
             stack.enter_context(running(command, stack.enter_context(new_folder()), *always))
             for command in (ours, *core_references().values())
         ]
-        results = [[sets_per_second(server.port, 50, requests // 2, 1) for server in servers] for _ in range(rounds)]
-    own, *others = map(statistics.median, zip(*results, strict=True))
-    return [own, max(others)]
+        rows = []
+        for name, clients, count in (("1 client", 1, requests // 20), ("50 clients", 50, requests // 2)):
+            results = [[sets_per_second(server.port, clients, count, 1) for server in servers] for _ in range(rounds)]
+            own, *others = map(statistics.median, zip(*results, strict=True))
+            best = max(others)
+            rows.append([f"SET a second with ``always``, {name}", f"{own:,.0f}", f"{best:,.0f}", f"{own / best:.2f}"])
+    return rows
 
 
 def least_of(found: list[dict[str, float]]) -> dict[str, float]:
@@ -186,10 +190,7 @@ def main() -> None:
     ours = measure_files(words.server, words.keys)
     theirs = least_of([measure_files(command, words.keys) for command in core_references().values()])
     rows = [[name, *(f"{each:.2f}" for each in (ours[name], theirs[name], ours[name] / theirs[name]))] for name in ours]
-    first, second = compare_throughput(words.server, words.rounds, words.requests)
-    rows.append(
-        ["SET a second with ``always``, 50 clients", f"{first:,.0f}", f"{second:,.0f}", f"{first / second:.2f}"]
-    )
+    rows += compare_throughput(words.server, words.rounds, words.requests)
     table = grid([f"{words.keys:,} keys of 100 bytes", "miniredis", "Redis 8 or Valkey", "ratio"], rows)
     print(table)
     if words.write is not None:

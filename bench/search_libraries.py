@@ -2,9 +2,10 @@
 
 A time is the CPU time of the server for a pipelined query, or that of the library for a call in one thread; the least
 of some rounds counts.  The queries of a row differ, and are more than the server keeps parsed.  Both sides parse the
-query, stem, rank by BM25, count all matches and return the ten best without their fields.  The graphs have the same M
-and ef.  faiss gets a filter as a bitmap, which numpy computes for each query, and compares all allowed vectors if the
-server does.  `{port}` and `{dir}` in the command are replaced.
+query, stem, rank by BM25, count all matches and return the ten best without their fields.  The graphs have the same M,
+and faiss gets the least ef with which it finds as many of the nearest vectors as the server.  It gets a filter as a
+bitmap, which numpy computes for each query, and compares all allowed vectors if the server does.  `{port}` and `{dir}`
+in the command are replaced.
 
 The data has two shapes.  "prose": short documents of real sentences, and vectors in clusters.  "zipf": long documents
 whose words follow Zipf's law, and long vectors with few hidden dimensions, like those of a language model.
@@ -46,6 +47,8 @@ SENTENCES_OF_DOCUMENT = 4
 LINKS, EF_CONSTRUCTION = 16, 100
 EF_OF_SHAPE = {"prose": 64, "zipf": 60}
 ZIPF_DOCUMENTS, ZIPF_WORDS, ZIPF_VOCABULARY, ZIPF_DIMENSION, HIDDEN_DIMENSIONS = 30_000, 80, 20_000, 384, 24
+#: faiss tries these powers of a factor on the server's ef, until its recall is at most the margin below the server's.
+EFFORT_STEP, EFFORT_STEPS, RECALL_MARGIN = 1.1, range(-7, 30), 0.001
 SHARES = (0.001, 0.01, 0.05, 0.2, 0.5, 0.9)
 OPTIONS = command("NOCONTENT DIALECT 2 TIMEOUT 0")
 #: Name of a row -> the number of words, and what joins them for miniredis and for tantivy.
@@ -152,18 +155,19 @@ def compare_vectors(server: Server, shape: str, count: int, options: argparse.Na
     writes = [[b"HSET", b"point:%d" % n, b"rank", b"%d" % ranks[n], b"v", vectors[n].tobytes()] for n in range(count)]
     faiss.omp_set_num_threads(1)
     graph = faiss.IndexHNSWFlat(dimension, LINKS)
-    graph.hnsw.efConstruction, graph.hnsw.efSearch = EF_CONSTRUCTION, ef
+    graph.hnsw.efConstruction = EF_CONSTRUCTION
     with ThreadPoolExecutor(1) as pool:  # building the two graphs takes most of the time
         loading = pool.submit(run, server, writes)
         graph.add(vectors)
         loading.result()
     flat = faiss.downcast_index(graph.storage)
 
-    def search(index: Any, query: Any, low: int, size: int) -> Any:
+    def search(index: Any, effort: int, query: Any, low: int, size: int) -> Any:
         if size == count:
+            graph.hnsw.efSearch = effort
             return index.search(query, WANTED)[1][0]
         bits = np.packbits((ranks >= low) & (ranks < low + size), bitorder="little")
-        parameters = faiss.SearchParametersHNSW(sel=faiss.IDSelectorBitmap(bits), efSearch=ef)
+        parameters = faiss.SearchParametersHNSW(sel=faiss.IDSelectorBitmap(bits), efSearch=effort)
         return index.search(query, WANTED, params=parameters)[1][0]
 
     for share in (1, *SHARES):
@@ -173,13 +177,21 @@ def compare_vectors(server: Server, shape: str, count: int, options: argparse.Na
         for query, low, _ in cases:
             text = ("*" if share == 1 else f"@rank:[{low} ({low + size}]") + f"=>[KNN {WANTED} @v $q EF_RUNTIME {ef}]"
             commands.append([b"FT.SEARCH", b"points", text.encode(), *OPTIONS, b"PARAMS", b"2", b"q", query.tobytes()])
-        calls = [partial(search, flat if share < SMALL_SHARE else graph, *case) for case in cases]
-        ours, theirs, replies, results = measure(server, commands, calls)
-        nearest = [set(search(flat, *case)) for case in cases[:100]]
-        found = [[int(key.partition(b":")[2]) for key in reply[1:]] for reply in replies]
-        hits = [sum(map(len, map(set.intersection, nearest, each))) for each in (found, results)]
-        recalls = " and ".join(f"{each / len(nearest) / WANTED:.3f}" for each in hits)
-        yield "KNN" if share == 1 else f"KNN among {100 * share:g}%", ours, theirs, f"recall {recalls}"
+        nearest = [set(search(flat, ef, *case)) for case in cases]
+        our_recall = recall_of(nearest, [[int(key[6:]) for key in reply[1:]] for reply in run(server, commands)])
+        index = flat if share < SMALL_SHARE else graph
+        for effort in (round(ef * EFFORT_STEP**step) for step in EFFORT_STEPS):
+            calls = [partial(search, index, effort, *case) for case in cases]
+            their_recall = recall_of(nearest, [call() for call in calls])
+            if their_recall >= our_recall - RECALL_MARGIN:
+                break
+        ours, theirs, _, _ = measure(server, commands, calls)
+        found = f"recall {our_recall:.3f} and {their_recall:.3f}" + f" (ef {effort})" * (index is graph)
+        yield "KNN" if share == 1 else f"KNN among {100 * share:g}%", ours, theirs, found
+
+
+def recall_of(nearest: list[set[int]], found: list[Any]) -> float:
+    return sum(map(len, map(set.intersection, nearest, found))) / len(nearest) / WANTED
 
 
 def table_of(rows: list[Row]) -> str:
