@@ -225,6 +225,13 @@ def test_compressed_values_are_unpacked_up_to_a_limit(name: str) -> None:
         assert traced()[1] < 15 << 20
 
 
+def test_compressed_bytes_show_no_control_characters() -> None:
+    large = zlib.compress(pickle.dumps([7] * MAX_PREVIEW_BYTES))
+    expected = {"layers": ["zlib", "pickle"], "text": f"More than {MAX_PREVIEW_BYTES:,} bytes", "is_whole": False}
+    assert shown(large, is_preview=True) == expected
+    assert shown(zlib.compress(b"\xff\x00a\x1b"))["text"] == r"\xff\x00a\x1b"
+
+
 def test_the_beginning_of_a_long_value_is_shown() -> None:
     found = shown(pickle.dumps({"status": 200, "page": "<html>" * MAX_PREVIEW_BYTES}), most=1000)
     assert found["text"].startswith("{\n  'status': 200,\n  'page': '<html><html>") and not found["is_whole"]

@@ -33,6 +33,8 @@ FORMATS: Final = ("pickle", "MessagePack")
 CELERY_FORMATS: Final = {"application/x-python-serialize": "pickle", "application/x-msgpack": "MessagePack"}
 #: Base64 of a pickle or of zlib, as RQ stores results and tracebacks.
 _BASE64: Final = re.compile(rb"g[A-F]|e[AFJN]|H4sI")
+_PICKLE: Final = re.compile(rb"\x80[\x02-\x05]")
+_CONTROL_CHARACTERS: Final = {code: rf"\x{code:02x}" for code in (*range(32), 127)}
 
 
 class Stored(NamedTuple):
@@ -118,16 +120,18 @@ def _within(name: str, inner: Readable) -> Readable:
 
 
 def _shown(stored: Stored, layers_left: int) -> Steps[Readable]:
-    r"""Without a further layer, the content is text.  If it is not UTF-8, other bytes and backslashes are \xNN."""
+    r"""Without a further layer, the content is text.  Unless it is UTF-8, odd bytes and backslashes are \xNN."""
     if found := (yield from _unwrapped(stored, layers_left)):
         return found
+    if stored.is_cut and _PICKLE.match(stored.data):  # only a whole one can be read
+        return Readable(["pickle"], f"More than {len(stored.data):,} bytes", is_whole=False)
     most = stored.most_characters
     data = stored.data[: 4 * most + 4]
     is_whole = not stored.is_cut and len(data) == len(stored.data)
     try:
         text = codecs.getincrementaldecoder("utf-8")().decode(data, final=is_whole)
     except UnicodeDecodeError:
-        text = data.replace(b"\\", rb"\x5c").decode("utf-8", "backslashreplace")
+        text = data.replace(b"\\", rb"\x5c").decode("utf-8", "backslashreplace").translate(_CONTROL_CHARACTERS)
     return Readable([], text[:most], is_whole and len(text) <= most)
 
 

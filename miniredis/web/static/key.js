@@ -280,7 +280,7 @@ async function showSortedSet(body, key, run, change) {
       });
       return {
         isEnd,
-        fresh: found.map(([member, score], at) => [[String(from + at), "num"], [shownValue(member), "mono"],
+        fresh: found.map(([member, score], at) => [[String(from + at), "num"], [shownValue(member), "mono field"],
           [h("button", { className: "editable", title: "Change the score", onclick: () => setScore(member, score) }, text(score)), "num"],
           [removal(member, () => change("Removed", asShown(member, score), ["ZREM", key, member])), "tight"]]),
       };

@@ -534,6 +534,22 @@ def test_groups_are_seen_on_a_phone(browser: Browser, client: SocketConnection) 
     assert client(b"EXISTS", b"0", b"1", b"2") == b":3\r\n"
 
 
+def test_a_short_member_stays_in_one_line_on_a_phone(browser: Browser, client: SocketConnection) -> None:
+    client(b"ZADD", b"board", b"0.30000000000000004", b"player14", b"1234567890.123456", b"p")
+    browser.look(PHONE, dark=False)
+    browser.open("keys/0/board")
+    browser.wait_for("player14")
+    browser.picture("members")
+    lines = """
+        const cell = [...document.querySelectorAll("td.mono")].find((each) => each.innerText.includes("player14"));
+        const text = document.createRange();
+        text.selectNode(document.createTreeWalker(cell, NodeFilter.SHOW_TEXT).nextNode());
+        return text.getClientRects().length;
+    """
+    assert browser.driver.execute_script(lines) == 1
+    assert browser.driver.execute_script("return document.documentElement.scrollWidth - window.innerWidth") <= 0
+
+
 def test_modes_that_are_off_say_so(browser: Browser) -> None:
     for view in ("cluster", "sentinel"):
         browser.open(view)
