@@ -25,6 +25,7 @@ from miniredis.embedded import threads
 from miniredis.embedded.handles import Handle
 from miniredis.embedded.membership import Membership, State
 from miniredis.embedded.tcp_port import LOOPBACK
+from miniredis.operating_system.descriptors import Descriptor
 from miniredis.redis_py.client import QuickRedis
 from miniredis.redis_py.connections import QuickAsyncConnection, QuickSocketConnection
 from miniredis.redis_py.pools import QuickAsyncPool, QuickPool
@@ -74,6 +75,20 @@ class UnixConnection(QuickSocketConnection, connection.UnixDomainSocketConnectio
 
     host = "localhost"
     port = 0
+    _descriptor: Descriptor | None = None
+
+    def _connect(self) -> Any:
+        sock = super()._connect()  # type: ignore[no-untyped-call]
+        with suppress(TypeError, AttributeError):  # a test's stand-in for a socket
+            self._descriptor = Descriptor.of_socket(sock)
+        return sock
+
+    def disconnect(self, *args: Any, **kwargs: Any) -> None:
+        """Leave the descriptor alone if a daemon has closed it: the number may belong to another file by now."""
+        sock, descriptor, self._descriptor = self._sock, self._descriptor, None
+        if sock is not None and descriptor is not None and not descriptor.is_open():
+            sock.detach()
+        super().disconnect(*args, **kwargs)  # type: ignore[no-untyped-call]
 
 
 class Pool(QuickPool):

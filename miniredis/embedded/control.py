@@ -13,7 +13,8 @@ from miniredis.embedded import channel
 from miniredis.embedded.channel import ROOT, Greeting, Welcome
 from miniredis.embedded.sockets import CONTROL, Sockets
 from miniredis.embedded.tcp_port import LOOPBACK
-from miniredis.operating_system import Feature, unpatched
+from miniredis.operating_system import Feature
+from miniredis.operating_system.descriptors import KeptSocket
 
 #: The pause before a lock or a connection is tried again.
 RETRY_S: Final = 0.005
@@ -39,7 +40,7 @@ def connect(folder: Folder, sockets: Sockets | None) -> tuple[socket.socket, str
 
 def connected(address: str | tuple[str, int]) -> socket.socket:
     family = operating_system.unix_family() if isinstance(address, str) else socket.AF_INET
-    connection = unpatched.socket.socket(family)
+    connection = KeptSocket(family)
     try:
         connection.settimeout(None)  # whatever the application has made the default
         connection.connect(address)

@@ -392,7 +392,9 @@ class Membership:
             raise OpenError(failure.path, failure.cause)
 
     def _check_folder(self) -> None:
-        if self._users_lock.is_held() and not self._users_lock.is_in_folder():
+        if self._users_lock.was_closed() or (self._tcp_port is not None and self._tcp_port.was_closed()):
+            self._lose(OpenError(self.folder.path, "this process has closed its descriptors; open it again"))
+        elif self._users_lock.is_held() and not self._users_lock.is_in_folder():
             self._lose(OpenError(self.folder.path, "it was deleted or moved while it was open"))
 
     def _lose(self, failure: OpenError) -> None:

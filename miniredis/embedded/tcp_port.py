@@ -20,6 +20,7 @@ from typing import Final, NamedTuple
 
 from miniredis.data_folder.folder import Folder
 from miniredis.operating_system import LockMode, sharing, unpatched
+from miniredis.operating_system.descriptors import Descriptor
 
 LOOPBACK: Final = "127.0.0.1"
 #: The ports to choose from.  They are below the ports that systems give to outgoing connections, so that a port is
@@ -39,18 +40,22 @@ class TcpPort(NamedTuple):
 
     number: int
     secret: str
-    listening: int
-    lock: int
+    listening: Descriptor
+    lock: Descriptor
 
     def url(self) -> str:
         return f"redis://:{self.secret}@{LOOPBACK}:{self.number}/0"
 
     def descriptors(self) -> list[int]:
-        return [self.listening, self.lock]
+        return [self.listening.number, self.lock.number]
+
+    def was_closed(self) -> bool:
+        """Whether the application has closed a descriptor."""
+        return not (self.listening.is_open() and self.lock.is_open())
 
     def new_socket(self) -> socket.socket:
         """One more copy of the listening socket.  Raises `OSError`."""
-        listening = unpatched.socket.socket(fileno=os.dup(self.listening))
+        listening = unpatched.socket.socket(fileno=os.dup(self.listening.number))
         listening.setblocking(False)  # noqa: FBT003
         return listening
 
@@ -71,7 +76,8 @@ class TcpPort(NamedTuple):
                 listening.accept()[0].close()
 
     def close(self) -> None:
-        close_all(self.descriptors())
+        self.listening.close()
+        self.lock.close()
 
     def __repr__(self) -> str:
         """Leave out the secret, since tracebacks may show local variables."""
@@ -93,7 +99,7 @@ def open_port(folder: Folder) -> TcpPort | None:
             with suppress(OSError):  # the disk is full, so this URL ends with the last close
                 text = json.dumps([folder.path, number, secret]).encode()
                 folder.disk.replace(folder.file(URL_FILE), text, is_lasting=False, is_private=True)
-        return TcpPort(number, secret, listening.detach(), lock)
+        return TcpPort(number, secret, Descriptor(listening.detach()), Descriptor(lock))
     except BaseException:
         os.close(lock)
         raise
@@ -105,7 +111,7 @@ def received_port(number: int, secret: str, descriptors: Sequence[int]) -> TcpPo
     The system drops descriptors if the receiver has reached its limit of open files.
     """
     if number and secret and len(descriptors) == 2:
-        return TcpPort(number, secret, *descriptors)
+        return TcpPort(number, secret, *map(Descriptor, descriptors))
     close_all(descriptors)
     return None
 

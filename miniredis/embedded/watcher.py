@@ -11,6 +11,7 @@ from typing import Final
 from miniredis.embedded import threads
 from miniredis.embedded.channel import READ_BYTES, is_readable
 from miniredis.operating_system import unpatched
+from miniredis.operating_system.descriptors import kept_pair
 
 #: The pauses between attempts while there is no connection because restarts fail.  The last pause repeats.
 BACKOFF_S: Final = (0.1, 0.5, 1.0, 2.0, 5.0)
@@ -30,7 +31,7 @@ class Watcher:
         self._starting = unpatched.thread.allocate_lock()
         self._starting.acquire()
         #: A pair of sockets that ends the sleep: a byte that is sent to `_bell` makes `_alarm` readable.
-        self._bell, self._alarm = unpatched.socket.socketpair()
+        self._bell, self._alarm = kept_pair()
         self._bell.setblocking(False)  # noqa: FBT003
 
     def start(self) -> None:
@@ -46,7 +47,11 @@ class Watcher:
             self._starting.acquire()
 
     def is_running(self) -> bool:
-        return self._thread is not None and self._thread.is_running()
+        return self._thread is not None and self._thread.is_running() and self._can_wake()
+
+    def _can_wake(self) -> bool:
+        """False after the thread's end, and in a daemon that has closed all descriptors."""
+        return self._bell.is_open() and self._alarm.is_open()
 
     def watch(self, connection: socket.socket | None) -> None:
         """Sleep on this connection from now on.
@@ -58,7 +63,7 @@ class Watcher:
             self.wake()
 
     def wake(self) -> None:
-        if self._pid == os.getpid():
+        if self._pid == os.getpid() and self._can_wake():
             with suppress(OSError):  # the watcher has ended, or has many wake-ups to read
                 self._bell.send(b"x")
 
@@ -69,7 +74,7 @@ class Watcher:
 
     def join(self) -> None:
         """Wait for the end of the thread, after `stop`."""
-        if self._thread is not None:
+        if self._thread is not None and self._can_wake():
             self._thread.join()
 
     def close(self) -> None:
@@ -88,8 +93,14 @@ class Watcher:
                 else:
                     is_readable([self._alarm], BACKOFF_S[min(failures, len(BACKOFF_S) - 1)])
                     failures += 1
-                if is_readable([self._alarm], 0):
-                    self._alarm.recv(READ_BYTES)
+                if self._can_wake() and is_readable([self._alarm], 0):
+                    with suppress(OSError):  # it was closed just now
+                        self._alarm.recv(READ_BYTES)
+                if not self._can_wake():
+                    # A daemon may still be closing, so a number can get a new owner between a check and a close.
+                    self._bell.detach()
+                    self._alarm.detach()
+                    return
                 if self._is_stopped:
                     return
                 try:

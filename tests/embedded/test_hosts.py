@@ -141,6 +141,35 @@ def test_a_program_stores_its_key_and_ends_quietly(tmp_path: Path, name: str) ->
     assert b"stored" in (tmp_path / "data" / "dump.rdb").read_bytes()
 
 
+DAEMON = """
+import gc, os, sys, warnings, miniredis
+warnings.simplefilter("ignore")
+old = [miniredis.open("data", maxmemory="100mb"), miniredis.open(":memory:"), miniredis.open("forgotten", hz=20)]
+clients = [db.client() for db in old]
+assert all(client.ping() for client in clients) and old[0].tcp_url
+if sys.argv[1] == "forks" and (child := os.fork()):
+    sys.exit(os.waitpid(child, 0)[1] != 0)
+os.closerange(3, 1024)
+files = [open(f"file{number}", "w") for number in range(40)]
+with miniredis.open("data", maxmemory="100mb") as db:
+    assert db.client().set("stored", 1)
+old[0].close()
+old[1].close()
+del old, clients
+gc.collect()
+for file in files:
+    file.write(file.name)  # it is flushed at the exit
+"""
+
+
+@pytest.mark.parametrize("kind", ["forks", "stays"])
+def test_a_daemon_that_has_closed_all_descriptors_keeps_its_new_files(tmp_path: Path, kind: str) -> None:
+    assert "Traceback" not in run_python("-c", DAEMON, kind, folder=tmp_path)
+    names = [f"file{number}" for number in range(40)]
+    assert [(tmp_path / name).read_text() for name in names] == names
+    assert b"stored" in (tmp_path / "data" / "dump.rdb").read_bytes()
+
+
 FORKS_DURING_AN_OPEN = """
 from gevent import monkey; monkey.patch_all()
 import gevent, os, signal, warnings, miniredis

@@ -1,0 +1,74 @@
+"""Descriptors that miniredis keeps open in the process of an application.
+
+A daemon closes all descriptors, and their numbers then go to its own files.  To close such a number once more would
+send the daemon's writes to another file, or nowhere.  So a descriptor is used only while it has its first identity.
+"""
+
+from __future__ import annotations
+
+import socket
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from miniredis.operating_system import unpatched
+
+
+class Descriptor:
+    """A number, and the file that it had at first."""
+
+    def __init__(self, number: int) -> None:
+        self.number = number
+        #: An attribute, because the last destructors run after Python has cleared this module.
+        self._fstat: Callable[[int], Any] = unpatched.os.fstat
+        self.identity = self._present_identity()
+
+    @classmethod
+    def of_socket(cls, sock: socket.socket) -> Descriptor:
+        """A socket of Windows has a handle instead, which daemons do not close; it always counts as open."""
+        return cls(-1 if sys.platform == "win32" else sock.fileno())
+
+    def is_open(self) -> bool:
+        return self._present_identity() == self.identity
+
+    def close(self) -> None:
+        if self.is_open():
+            unpatched.os.close(self.number)
+
+    def _present_identity(self) -> tuple[int, int] | None:
+        try:
+            status = self._fstat(self.number)
+        except OSError:
+            return None
+        return status.st_dev, status.st_ino
+
+
+class KeptSocket(unpatched.socket.socket):
+    """A socket that finds itself closed, in `fileno` and `close`, once somebody else has closed its descriptor."""
+
+    _descriptor: Descriptor | None = None
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._descriptor = Descriptor.of_socket(self)
+
+    def is_open(self) -> bool:
+        return self.fileno() >= 0
+
+    def fileno(self) -> int:
+        if self._descriptor is not None and not self._descriptor.is_open():
+            self.detach()
+        return super().fileno()
+
+    def close(self) -> None:
+        if self.is_open():
+            super().close()
+
+    def __del__(self) -> None:
+        self.close()
+
+
+def kept_pair() -> tuple[KeptSocket, KeptSocket]:
+    """Two connected sockets.  Raises `OSError`."""
+    first, second = unpatched.socket.socketpair()
+    return KeptSocket(first.family, fileno=first.detach()), KeptSocket(second.family, fileno=second.detach())
