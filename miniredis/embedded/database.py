@@ -1,7 +1,8 @@
 """`open` and the `Database` that it returns.
 
 This module imports all that its functions need, redis-py too.  An import at the first use would fail while Python ends,
-and would hang a child that another thread forks meanwhile.
+and would hang a child that another thread forks meanwhile.  Only while a test has replaced redis-py is that import left
+to the first client.
 """
 
 from __future__ import annotations
@@ -11,8 +12,9 @@ import sys
 import warnings
 from contextlib import suppress
 from functools import cache
-from types import TracebackType
-from typing import Any, Final
+from importlib import import_module
+from types import ModuleType, TracebackType
+from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote
 from weakref import WeakSet, finalize
 
@@ -28,14 +30,29 @@ from miniredis.embedded.tcp_port import LOOPBACK
 from miniredis.embedded.threads import log_warning
 from miniredis.private_names import late_thread_pools
 
-with late_thread_pools():  # redis-py 8 imports them
+if TYPE_CHECKING:
     import redis
     import redis.asyncio
 
-    from miniredis.embedded.backup import back_up
-    from miniredis.embedded.clients import new_async_client, new_client
-
 MAX_LINGER_S: Final = 365 * 24 * 3600
+
+
+@cache
+def _with_redis_py(name: str) -> ModuleType:
+    """A module of this package that imports redis-py."""
+    with late_thread_pools():  # redis-py 8 imports them
+        return import_module(f"miniredis.embedded.{name}")
+
+
+def _is_redis_py_replaced() -> bool:
+    present = [(name, module) for name, module in sys.modules.copy().items() if name.partition(".")[0] == "redis"]
+    return any(getattr(getattr(module, "__spec__", None), "name", None) != name for name, module in present)
+
+
+if not _is_redis_py_replaced():
+    with suppress(ImportError):  # the first client raises it; the URLs work without redis-py
+        _with_redis_py("clients")
+        _with_redis_py("backup")
 
 
 def open(
@@ -177,14 +194,14 @@ class Database:
         It waits for a server that restarts, but never sends a command twice: after a `ConnectionError` the command has
         run once or not at all.  `close` closes its connections.
         """
-        client = new_client(self._open_handle(), options)
+        client: redis.Redis = _with_redis_py("clients").new_client(self._open_handle(), options)
         self._pools.add(client.connection_pool)
         self._keep_alive_with(client.connection_pool)
         return client
 
     def async_client(self, **options: Any) -> redis.asyncio.Redis:
         """A client of redis-py for asyncio; see `client`.  The caller closes it, in the event loop that used it."""
-        client = new_async_client(self._open_handle(), options)
+        client: redis.asyncio.Redis = _with_redis_py("clients").new_async_client(self._open_handle(), options)
         self._keep_alive_with(client.connection_pool)
         return client
 
@@ -209,7 +226,7 @@ class Database:
             raise ValueError(f"cannot back up to {target}: a backup needs a folder")
         encoding = {"encoding": sys.getfilesystemencoding(), "encoding_errors": sys.getfilesystemencodeerrors()}
         with self.client(decode_responses=True, **encoding) as client:
-            back_up(client, self._membership.folder, target)
+            _with_redis_py("backup").back_up(client, self._membership.folder, target)
 
     def close(self) -> None:
         """End this use of the database.  The last close returns when the data is saved and the server has ended.

@@ -85,6 +85,15 @@ with ExitStack() as stack:
     assert not any(each.called for each in mocks)
 store()
 """,
+    "after an open under a mock of redis-py": """
+import sys
+from unittest import mock
+sys.modules["redis"] = sys.modules["redis.asyncio"] = mock.MagicMock()
+with miniredis.open("data") as db:
+    assert db.tcp_url
+del sys.modules["redis"], sys.modules["redis.asyncio"]
+store()
+""",
     "with a mock of the file system": """
 import os
 from unittest import mock
