@@ -1,4 +1,4 @@
-"""Threads, locks, sleeps and sockets that stay real, whatever gevent, eventlet or a mock has patched or will patch.
+"""Threads, locks, queues, sleeps and sockets that stay real, whatever gevent, eventlet or a mock patches, even later.
 
 Those libraries replace names in modules such as `socket`.  The modules here are private copies, which they do not see.
 `threading` is left out on purpose: a tracer wraps its threads, and they run the hooks of `threading.settrace`.
@@ -14,16 +14,19 @@ from typing import TYPE_CHECKING, Final
 from miniredis import real_time
 from miniredis.operating_system.sockets import new_selector
 
-__all__ = ["await_input", "clock", "os", "socket", "thread"]
+__all__ = ["await_input", "clock", "os", "queue", "socket", "thread"]
 
 if TYPE_CHECKING:
     import _thread as thread
     import os
+    import queue
     import socket
     import time as clock
 else:
     clock = real_time.clock
     thread, socket = real_time.untouched("_thread"), real_time.untouched("socket")
+    #: Only `SimpleQueue`, which is in C.
+    queue = real_time.untouched("_queue")
     #: Only the system calls.  Patches go to the module `os`, which imports them from this one.
     os = __import__("nt" if sys.platform == "win32" else "posix")
 _select: Final = real_time.untouched("select")

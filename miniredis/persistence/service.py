@@ -5,15 +5,14 @@ from __future__ import annotations
 import errno
 import os
 import socket
+import sys
 import threading
 from collections.abc import Callable
 from functools import partial
-from queue import SimpleQueue
 from typing import Any, Final
 
 from twisted.application.service import Service
 from twisted.logger import Logger
-from twisted.python.threadpool import ThreadPool
 
 from miniredis import real_time
 from miniredis.data_folder.disk import Disk
@@ -22,6 +21,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.load_delay import LoadDelay
 from miniredis.dispatch.write_refusals import refuse_writes
+from miniredis.operating_system import unpatched
 from miniredis.persistence.info import provide_info
 from miniredis.persistence.loading import LoadError, Loading
 from miniredis.persistence.persistence import Persistence
@@ -37,31 +37,33 @@ SYNC_WAIT_NS: Final = 2_000_000
 class Worker:
     """A thread that runs functions in order; it starts with the first.  While it cannot, the caller runs them.
 
-    All run in one task of Twisted's pool, because each task ends as a reference cycle.  Those that a garbage collection
-    has seen are hardly ever freed, and each would keep an arena of deleted data.
+    The thread and its locks stay real if gevent, eventlet or a test patches `threading`, which does not list it.
     """
 
     def __init__(self, name: str) -> None:
-        self._pool = ThreadPool(0, 1, name)
-        self._queue: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
-        self._has_thread = False
+        self._name = name
+        self._queue: unpatched.queue.SimpleQueue[Callable[[], None] | None] = unpatched.queue.SimpleQueue()
+        #: Held from the start of the thread to its end.
+        self._serving = unpatched.thread.allocate_lock()
+        #: The process that has the thread; 0 before its start.
+        self._pid = 0
+        self._is_stopped = False
 
     def run(self, work: Callable[[], None]) -> None:
-        if not self._has_thread and not self._pool.joined:
+        if not self._pid and not self._is_stopped:
+            self._serving.acquire(blocking=False)  # it is still held after a failed start
             try:
-                self._pool.start()
-                self._pool.callInThread(self._serve)
+                unpatched.thread.start_new_thread(self._serve, ())
             except RuntimeError:  # no memory for a stack, or too many threads
-                self._pool = ThreadPool(0, 1, self._pool.name)  # the old one would join a thread that never started
                 work()
                 return
-            self._has_thread = True
+            self._pid = os.getpid()
         self._queue.put(work)
 
     def run_within(self, seconds: float, work: Callable[[], None], on_late: Callable[[], None]) -> bool:
         """Return True if `work`, which must not raise, ends in this time.  Otherwise the thread calls `on_late`."""
         # Whoever takes `first` decides: the thread when the work has ended, or the caller when the time is up.
-        first, ended = threading.Lock(), threading.Lock()
+        first, ended = unpatched.thread.allocate_lock(), unpatched.thread.allocate_lock()
         ended.acquire()
 
         def run() -> None:
@@ -76,16 +78,22 @@ class Worker:
 
     def stop(self) -> None:
         """Wait for the remaining functions, and end the thread.  Later ones do not run."""
+        self._is_stopped = True
         self._queue.put(None)
-        self._pool.stop()
+        if self._pid == os.getpid() and not sys.is_finalizing():  # or else the thread does not run
+            self._serving.acquire()
+            self._serving.release()
 
     def _serve(self) -> None:
-        while (work := self._queue.get()) is not None:
-            try:
-                work()
-            except BaseException:
-                Logger(namespace="miniredis").failure("work in a thread failed")
-            del work  # it may refer to much data
+        try:
+            while (work := self._queue.get()) is not None:
+                try:
+                    work()
+                except BaseException:
+                    Logger(namespace="miniredis").failure("work in the thread {name} failed", name=self._name)
+                del work  # it may refer to much data
+        finally:
+            self._serving.release()
 
 
 class PersistenceService(Service):
@@ -266,7 +274,7 @@ class PersistenceService(Service):
             self.close()
 
     def close(self) -> None:
-        """Stop without saving anything more.  A thread that is left would keep the process alive."""
+        """Stop without saving anything more."""
         if self.is_stopped:
             return
         self.is_stopped = True
@@ -288,7 +296,7 @@ def has_other_threads() -> bool:
     """Whether Python has a thread besides this one and the server's own, which hold no lock that a child needs."""
     this = threading.current_thread()
     names = [each.name for each in threading.enumerate() if each is not this]
-    return any("PoolThread-persistence-" not in name and name != real_time.CLOCK_THREAD for name in names)
+    return any(name != real_time.CLOCK_THREAD for name in names)
 
 
 def _outcome(work: Callable[[], None]) -> OSError | None:

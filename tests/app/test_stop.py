@@ -1,10 +1,12 @@
-"""Whichever step of a stop fails, the data is saved, and no thread is left that would keep the process alive."""
+"""Whichever step of a stop fails, the data is saved, and no thread is left."""
 
 from __future__ import annotations
 
 import errno
 import os
+import sys
 import threading
+import traceback
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -16,6 +18,7 @@ from app.test_process import Start, log_of, start  # noqa: F401 (a fixture)
 from miniredis.app.process import ServerProcess
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.hooks import ShutdownRequest
+from miniredis.persistence.service import Worker
 from persistence.harness import DiskServer
 
 STORES = {"snapshot": {"save": "3600 1", "appendonly": "no"}, "log": {"save": "", "appendonly": "yes"}}
@@ -67,8 +70,12 @@ def stored(folder: Path, store: str) -> bytes:
     return server.client().run("GET last")
 
 
-def threads() -> set[threading.Thread]:
-    return {each for each in threading.enumerate() if not each.daemon}
+def threads() -> set[object]:
+    """The threads that would keep the process alive, and the workers that still serve."""
+    frames = [frame for top in sys._current_frames().values() for frame, _ in traceback.walk_stack(top)]
+    workers = [frame.f_locals["self"] for frame in frames if frame.f_code is Worker._serve.__code__]
+    serving = [worker for worker in workers if worker._serving.locked()]
+    return {*serving, *(each for each in threading.enumerate() if not each.daemon)}
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ import pytest
 from miniredis.dispatch.forkless import MAX_LIMIT, MIN_LIMIT_BYTES, POLL_S
 from miniredis.dispatch.gates import GATE_SNAPSHOT
 from miniredis.persistence.service import has_other_threads
+from miniredis.real_time import CLOCK_THREAD
 from persistence.harness import DiskServer, Start, fill
 
 FORKLESS = {"forkless_policy": "prefer-forkless"}
@@ -193,7 +194,7 @@ def test_a_server_that_cannot_fork_saves_without(
 
 
 def test_only_threads_of_others_count(monkeypatch: pytest.MonkeyPatch) -> None:
-    threads = [threading.current_thread(), threading.Thread(name="PoolThread-persistence-0")]
+    threads = [threading.current_thread(), threading.Thread(name=CLOCK_THREAD)]
     monkeypatch.setattr(threading, "enumerate", lambda: threads)
     assert not has_other_threads()
     threads.append(threading.Thread())

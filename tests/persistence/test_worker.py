@@ -7,6 +7,7 @@ from unittest.mock import Mock
 
 from twisted.logger import capturedLogs
 
+from miniredis.operating_system import unpatched
 from miniredis.persistence.service import Worker
 
 
@@ -36,8 +37,8 @@ def test_functions_leave_no_reference_cycles():
 def test_work_is_done_while_no_thread_can_start(monkeypatch):
     worker, threads = Worker("test"), []
     with monkeypatch.context() as patch:
-        patch.setattr(threading.Thread, "start", Mock(side_effect=RuntimeError("can't start new thread")))
-        worker.run(lambda: threads.append(threading.current_thread()))
-    worker.run(lambda: threads.append(threading.current_thread()))
+        patch.setattr(unpatched.thread, "start_new_thread", Mock(side_effect=RuntimeError("can't start new thread")))
+        worker.run(lambda: threads.append(threading.get_ident()))
+    worker.run(lambda: threads.append(threading.get_ident()))
     worker.stop()
-    assert [each is threading.current_thread() for each in threads] == [True, False]
+    assert [each == threading.get_ident() for each in threads] == [True, False]

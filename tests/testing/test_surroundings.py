@@ -171,6 +171,28 @@ def test_the_server_works_after_a_partial_or_late_patch(run: Run, start: str):
     assert "all passed" in run(start + PLAIN_SOCKETS + "print('all passed')")
 
 
+SYNCED = r"""
+import socket
+from miniredis.testing import MiniRedis
+def write(server):
+    with socket.create_connection((server.host, server.port)) as client:
+        client.sendall(b"SET n 1\r\n")
+        assert client.recv(9) == b"+OK\r\n"
+    server.command("BGSAVE")
+    server.stop()
+earlier = MiniRedis(appendonly="yes", appendfsync="always").start()
+%s
+write(earlier)
+write(MiniRedis(appendonly="yes", appendfsync="always").start())
+print("all passed")
+"""
+
+
+@pytest.mark.parametrize("patch", [GEVENT, EVENTLET], ids=["gevent", "eventlet"])
+def test_the_threads_for_files_work_after_a_late_patch(run: Run, patch: str):
+    assert "all passed" in run(SYNCED % patch)
+
+
 def test_a_server_leaves_the_sleep_of_greenlets_to_folders(run: Run):
     check = "assert threads.time.sleep.__module__ == 'gevent.hub'; print('all passed')"
     assert "all passed" in run(GEVENT + "from miniredis.embedded import threads" + PLAIN_SOCKETS + check)

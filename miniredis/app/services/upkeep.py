@@ -54,7 +54,7 @@ class UpkeepService(Service):
         self.rounds += [self._memory.return_unused, stalls.measure]
 
     def _in_worker(self, work: Callable[[], None]) -> None:
-        if self.running:  # a thread that starts after the stop would keep the process alive
+        if self.running:  # a thread that starts after the stop would never end
             self._worker.run(work)
 
     def _interval_ns(self) -> int:
