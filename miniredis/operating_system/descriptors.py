@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Container
+from contextlib import suppress
 from typing import Any
 
 from miniredis.operating_system import unpatched
@@ -66,6 +67,38 @@ class KeptSocket(unpatched.socket.socket):
 
     def __del__(self) -> None:
         self.close()
+
+
+def give_up_addresses(addresses: Container[object]) -> None:
+    """In a child that was just forked, close the listening and the accepted sockets of these TCP addresses.
+
+    Their numbers stay taken, by the null device, since the objects that own them will close them.
+    """
+    calls, sockets = unpatched.os, unpatched.socket
+    timeout = sockets.getdefaulttimeout()
+    sockets.setdefaulttimeout(None)  # or else each socket that is examined would become non-blocking
+    try:
+        with suppress(OSError):  # no descriptor is free, or the system does not list them
+            numbers = [int(name) for name in calls.listdir("/dev/fd")]
+            null = calls.open("/dev/null", calls.O_RDWR)
+            for number in numbers:
+                if _tcp_address_of(number) in addresses:
+                    calls.dup2(null, number, inheritable=False)
+            calls.close(null)
+    finally:
+        sockets.setdefaulttimeout(timeout)
+
+
+def _tcp_address_of(number: int) -> object:
+    """The local address of a descriptor; None if it is no TCP socket of IPv4."""
+    with suppress(OSError):
+        sock = unpatched.socket.socket(fileno=number)
+        try:
+            if sock.family == socket.AF_INET and sock.type == socket.SOCK_STREAM:
+                return sock.getsockname()
+        finally:
+            sock.detach()
+    return None
 
 
 def kept_pair() -> tuple[KeptSocket, KeptSocket]:

@@ -5,12 +5,12 @@ They are in native/resp/bytework.c; the tests compare both versions.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 from typing import Final
 
 from miniredis import operating_system
 from miniredis.native import from_native
+from miniredis.operating_system import unpatched
 from miniredis.resp.decoder import ReceiveInto
 
 RECEIVE_BYTES: Final = 64 * 1024
@@ -23,7 +23,7 @@ def receive_in_python(fd: int) -> bytes | None:
     then lies right behind it, and it leaves a hole too small for the next call: up to half as much again as the data.
     """
     try:
-        return os.read(fd, RECEIVE_BYTES)
+        return unpatched.os.read(fd, RECEIVE_BYTES)
     except BlockingIOError:
         return None
 

@@ -6,13 +6,12 @@ where the call would block.  That takes as long as a short command.  The tests c
 
 from __future__ import annotations
 
-import os
 import socket
 from collections.abc import Callable
 from typing import Any, Final
 
 from miniredis.native import from_native
-from miniredis.operating_system import Epoll, has_epoll
+from miniredis.operating_system import Epoll, has_epoll, unpatched
 from miniredis.private_names import accept_descriptor
 
 #: An event is a descriptor, and in these lowest bits what it is ready for.
@@ -42,7 +41,7 @@ def poll_events_in_python(poll: Epoll, fd: int, timeout_ms: int, most: int) -> l
 def send_in_python(fd: int, data: bytes) -> int:
     """Return how many bytes the kernel has accepted, which may be 0.  Raises OSError."""
     try:
-        return os.write(fd, data)
+        return unpatched.os.write(fd, data)
     except BlockingIOError:
         return 0
 
@@ -71,6 +70,8 @@ def local_name_in_python(fd: int) -> Name:
 
 _IN_C: Final = has_epoll()
 
+#: Like `send` and `receive`, it does not go through the module `os`, which a test may have faked.
+close: Final[Callable[[int], None]] = unpatched.os.close
 poll_events: Final[Callable[[Epoll, int, int, int], list[int]]] = (
     from_native("sockets", "poll_events", poll_events_in_python) if _IN_C else poll_events_in_python
 )

@@ -7,7 +7,6 @@ neither replies nor requests.  And it knows the `SessionConnection` above it, fo
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable
 from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY
 from typing import Any, Final, cast
@@ -31,6 +30,7 @@ SEND_BYTES: Final = 128 * 1024
 #: Compiled code would look a function of an interpreted module up for each call.
 _receive: Final = receiving.receive
 _send: Final = socket_calls.send
+_close_descriptor: Final = socket_calls.close
 
 
 class SecureSocket:
@@ -282,7 +282,7 @@ class HubTransport(HubConnection):
             self._unsent = None
             self.watch(0)
             if self._sock is None:
-                os.close(self.fd)
+                _close_descriptor(self.fd)
             else:
                 self._sock.close()
             self.hub.put_off(self)

@@ -11,6 +11,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, Final
 
 from twisted.internet.defer import maybeDeferred
@@ -24,9 +25,37 @@ from miniredis.testing.real_threads import real_threading, real_threads
 #: No call to the reactor takes longer, unless something hangs.
 LONGEST_S: Final = 60.0
 NOT_RUNNING: Final = "the thread of the server does not run while Python ends, or in a forked child"
+OWN_THREAD: Final = "a call from the server's own thread would wait forever"
 
 _lock = threading.Lock()
 _background: Background | None = None
+
+
+class Waker:
+    """Ends the reactor's sleep.  Twisted's own uses the module `os`, and is lost for good once a test fakes that."""
+
+    def __init__(self) -> None:
+        self._bell, self._alarm = unpatched.socket.socketpair()
+        self._bell.setblocking(False)  # noqa: FBT003
+        self._alarm.setblocking(False)  # noqa: FBT003
+
+    def wakeUp(self) -> None:
+        with suppress(BlockingIOError):  # the reactor has many wake-ups to read
+            self._bell.send(b"x")
+
+    def doRead(self) -> None:
+        with suppress(BlockingIOError):
+            self._alarm.recv(4096)
+
+    def fileno(self) -> int:
+        return self._alarm.fileno()
+
+    def logPrefix(self) -> str:
+        return "waker"
+
+    def connectionLost(self, reason: Failure) -> None:
+        self._bell.close()
+        self._alarm.close()
 
 
 class Background:
@@ -36,6 +65,8 @@ class Background:
         with real_threads():
             self.reactor = new_reactor()
         keep_from_io_thread(self.reactor)
+        self.reactor.waker = Waker()
+        self.reactor.addReader(self.reactor.waker)
         self.process_id = os.getpid()
         self._thread_id = 0
         self.thread = real_threading().Thread(target=self._run, name="miniredis reactor", daemon=True)
@@ -52,6 +83,15 @@ class Background:
         """False in a forked child, and while Python ends."""
         return self.process_id == os.getpid() and not sys.is_finalizing()
 
+    def is_this_thread(self) -> bool:
+        """The test's own code runs there too, if the garbage collector calls a destructor."""
+        return unpatched.thread.get_ident() == self._thread_id and self.process_id == os.getpid()
+
+    def call_soon(self, function: Callable[[], object]) -> None:
+        """Run `function` in the reactor's thread after the earlier calls, without waiting for it."""
+        if self.is_running():
+            self.reactor.callFromThread(function)
+
     def call(self, function: Callable[[], Any], timeout_s: float = LONGEST_S) -> Any:
         """Run `function` in the reactor's thread; return its result or raise its exception.
 
@@ -59,8 +99,8 @@ class Background:
         """
         if not self.is_running():
             raise RuntimeError(NOT_RUNNING)
-        if unpatched.thread.get_ident() == self._thread_id:
-            raise RuntimeError("a call from the server's own thread would wait forever")
+        if self.is_this_thread():
+            raise RuntimeError(OWN_THREAD)
         results: list[object] = []
         ready = _held_lock()
 
@@ -86,6 +126,11 @@ def _held_lock() -> unpatched.thread.LockType:
     lock = unpatched.thread.allocate_lock()
     lock.acquire()
     return lock
+
+
+def is_in_background() -> bool:
+    """Whether the caller runs in the reactor's thread."""
+    return _background is not None and _background.is_this_thread()
 
 
 def background() -> Background:

@@ -2,6 +2,7 @@
 
 The child has only the thread that forks.  A lock that another thread held would never be free there, and the command
 of that thread would stay half done.  So a fork first takes all registered locks, and both processes release them.
+They must be reentrant: a signal handler may fork in a thread that holds one.
 """
 
 from __future__ import annotations

@@ -13,9 +13,12 @@ from typing import Any
 
 from twisted.internet.defer import Deferred
 
+from miniredis import real_time
 from miniredis.app.service import MiniRedisService
 from miniredis.config.config import Config
 from miniredis.dispatch.gates import GATE_LOADING
+from miniredis.operating_system import after_fork_in_child
+from miniredis.operating_system.descriptors import give_up_addresses
 from miniredis.scripting.runner import ScriptRunner
 from miniredis.server.listener import bind_tcp
 from miniredis.testing.background import background
@@ -27,6 +30,11 @@ HOST = "127.0.0.1"
 #: The cluster bus uses the node's port plus this.
 BUS_OFFSET = 10000
 HIGHEST_NODE_PORT = 65535 - BUS_OFFSET
+#: The longest time that a stop waits for a script.
+LONGEST_SCRIPT_NS = 5_000_000_000
+
+#: The servers in the shared thread, from their start to their stop.
+_in_thread: set[ThreadStage] = set()
 
 
 def has_free_bus_port(port: int) -> bool:
@@ -152,11 +160,46 @@ class ThreadStage(ReactorStage):
         super().__init__(config, seed, frozen, given, starts_at_s, self._background.reactor)
 
     def start(self, then: Callable[[], None]) -> None:
-        self._background.call(partial(super().start, then))
+        try:
+            self._background.call(partial(super().start, then))
+        except BaseException:  # after Ctrl-C the start goes on, and nobody else would stop the server
+            self._background.call_soon(self._end)
+            raise
+
+    def _start(self) -> None:
+        super()._start()
+        _in_thread.add(self)
 
     def stop(self) -> None:
-        if self._background.is_running():
-            self._background.call(super().stop)
+        if not self._background.is_running():
+            return
+        self._limit_scripts()
+        if self._background.is_this_thread():
+            self._background.call_soon(self._end)
+        else:
+            self._background.call(self._end)
+
+    def _end(self) -> None:
+        try:
+            super()._end()
+        finally:
+            _in_thread.discard(self)
+
+    def is_serving(self) -> bool:
+        return self._service is not None and bool(self._service.running)
+
+    def _limit_scripts(self) -> None:
+        """Kill a script that keeps the stop waiting: it would block the thread for all later servers too."""
+        if (runner := self.engine.parts.find(ScriptRunner)) is None:
+            return
+        end_ns = real_time.clock.monotonic_ns() + min(runner.threshold_ns, LONGEST_SCRIPT_NS)
+
+        def kill_if_late() -> None:
+            if real_time.clock.monotonic_ns() >= end_ns:
+                runner.is_killed = True
+
+        self.engine.process.while_busy = kill_if_late
+        runner.threshold_ns = 0  # the server's clock may be frozen
 
     def call(self, function: Callable[[], Any]) -> Any:
         call = super().call
@@ -172,3 +215,14 @@ class ThreadStage(ReactorStage):
 
     def set_wall(self, unix_seconds: float) -> None:
         self._background.call(lambda: self.clock.set_wall(unix_seconds))
+
+
+def _leave_sockets_to_parent() -> None:
+    """The thread does not exist in a forked child, whose copies would keep each connection open after its end."""
+    addresses = {(HOST, stage.config.int("port")) for stage in _in_thread if stage.is_serving()}
+    _in_thread.clear()
+    if addresses:
+        give_up_addresses(addresses)
+
+
+after_fork_in_child(_leave_sockets_to_parent)

@@ -5,10 +5,12 @@ It is a `MiniRedis` in memory whose clock runs, so it has `db`, `faults`, `calls
 
 from __future__ import annotations
 
+import gc
 import threading
 from typing import Any, ClassVar, Final
 
 from miniredis.config.config import Config
+from miniredis.private_names import is_held_by_this_thread
 from miniredis.testing.data import Databases
 from miniredis.testing.fakes.fake_replies import Variant, Version, version_numbers
 from miniredis.testing.fakes.fake_stage import FakeStage
@@ -24,7 +26,6 @@ SERVER_OPTIONS: Final = ("version", "server_type", "lua_modules", "connected", "
 #: Clients without a version share the server of their address with those of this version, as in fakeredis.
 SHARED_VERSION: Final = 7
 
-_lock = free_in_children(threading.Lock())
 #: (address, major version, type) -> server.
 _by_address: dict[tuple[str, int, str], FakeServer] = {}
 
@@ -56,7 +57,7 @@ class FakeServer(MiniRedis):
         self.server_type = server_type
         self._is_plain = not given and not directives
         self._connected = True
-        self._starting = free_in_children(threading.Lock())
+        self._starting = free_in_children(threading.RLock())
 
     @property
     def connected(self) -> bool:
@@ -80,9 +81,21 @@ class FakeServer(MiniRedis):
     def stage(self) -> Stage:
         """The stage; the server starts at its first use."""
         if self._stage is None:
-            with self._starting:
-                self.start()
+            self._start_once()
         return super().stage
+
+    def _start_once(self) -> None:
+        if is_held_by_this_thread(self._starting):
+            raise RuntimeError("a signal handler or a destructor has interrupted the start of this server")
+        with self._starting:
+            # A destructor may send a command, which the server cannot answer yet.
+            collects = gc.isenabled()
+            try:
+                gc.disable()
+                self.start()
+            finally:
+                if collects:
+                    gc.enable()
 
     def _new_stage(self, config: Config) -> Stage:
         kind = type(self)
@@ -101,10 +114,8 @@ class FakeServer(MiniRedis):
     def get_server(key: str, version: Version | str | int | None = None, server_type: str = "redis") -> FakeServer:
         """The server for an address: the same for all clients that use the address, until the process ends."""
         known = (key, SHARED_VERSION if version is None else version_numbers(version)[0], server_type)
-        with _lock:
-            if known not in _by_address:
-                _by_address[known] = FakeServer(version, server_type)
-            return _by_address[known]
+        found = _by_address.get(known)
+        return _by_address.setdefault(known, FakeServer(version, server_type)) if found is None else found
 
     @staticmethod
     def put_server(key: str, server: FakeServer) -> None:

@@ -6,7 +6,6 @@ tests/testing/test_spare_servers.py compares all attributes of a used server wit
 
 from __future__ import annotations
 
-import threading
 from contextlib import suppress
 from functools import cache
 from random import Random
@@ -19,7 +18,6 @@ from miniredis.dispatch.hooks import ModuleList
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.testing.data import Direct
 from miniredis.testing.fakes.fake_replies import Variant
-from miniredis.testing.forks import free_in_children
 from miniredis.testing.in_memory.plain_engine import data_commands
 from miniredis.testing.memory import MemoryServer
 
@@ -44,7 +42,6 @@ RESEED: Final = [b"EVAL", b"math.randomseed(0x1234ABCD)", b"0"]
 #: all places: they save the most time.
 _spare: list[tuple[Variant, MemoryServer]] = []
 _spare_with_lua: list[tuple[Variant, MemoryServer]] = []
-_taking = free_in_children(threading.Lock())
 
 
 @cache
@@ -75,12 +72,12 @@ def keep_spare(server: MemoryServer, variant: Variant) -> None:
 
 
 def _find_spare(variant: Variant) -> MemoryServer | None:
-    with _taking:
-        for spare in (_spare, _spare_with_lua):
-            for entry in reversed(spare.copy()):
-                if entry[0] == variant:
-                    with suppress(ValueError):  # a destructor may have dropped it meanwhile
-                        spare.remove(entry)
+    """It takes no lock, since a destructor or a signal handler may call it again.  Only one `remove` can succeed."""
+    for spare in (_spare, _spare_with_lua):
+        for entry in reversed(spare.copy()):
+            if entry[0] == variant:
+                with suppress(ValueError):
+                    spare.remove(entry)
                     return entry[1]
     return None
 
