@@ -89,9 +89,9 @@ class Watcher:
             while True:
                 if (connection := self._connection) is not None:
                     failures = 0
-                    is_readable([self._alarm, connection], RENEW_S)
+                    _sleep([self._alarm, connection], RENEW_S)
                 else:
-                    is_readable([self._alarm], BACKOFF_S[min(failures, len(BACKOFF_S) - 1)])
+                    _sleep([self._alarm], BACKOFF_S[min(failures, len(BACKOFF_S) - 1)])
                     failures += 1
                 if self._can_wake() and is_readable([self._alarm], 0):
                     with suppress(OSError):  # it was closed just now
@@ -107,6 +107,12 @@ class Watcher:
                     threads.run_unattended(self._on_wake)
                 except Exception as problem:  # such as that of a test's mock, which the next attempt may not meet
                     threads.warn_later(f"The server of a database could not be looked after: {problem!r}")
-                    is_readable([self._alarm], BACKOFF_S[-1])
+                    _sleep([self._alarm], BACKOFF_S[-1])
         finally:
             self.close()
+
+
+def _sleep(sockets: list[socket.socket], timeout_s: float) -> None:
+    """As `is_readable`, without the check of `KeptSocket`: that releases the interpreter's lock, against `start`."""
+    with suppress(OSError, ValueError):  # a socket was closed
+        unpatched.await_input([unpatched.socket.socket.fileno(each) for each in sockets], timeout_s)
