@@ -3,6 +3,7 @@
 dump.rdb, dump.rdb.graphs, dump.rdb.terms       the snapshot, and the saved search indexes
 appendonlydir/appendonly.aof...                 the log; this start of its names is the *prefix*
     .manifest                                   the list of its files, in order
+    .spare                                      with checkpoints, a copy of that list for repairs
     .1.base.rdb, .1.base.aof                    the data of one moment
     .1-0123abcd.seg.aof, .keys, .swap.aof       a segment, its key list, and the swaps after the segments
     .1.incr.aof                                 later writes; the last such file is being written
@@ -24,6 +25,7 @@ FILE_NAMES: Final = {"dbfilename": SNAPSHOT, "appendfilename": PREFIX, "appenddi
 INDEX_SUFFIXES: Final = (".graphs", ".terms")
 
 MANIFEST: Final = ".manifest"
+SPARE: Final = ".spare"
 RDB_BASE: Final = ".base.rdb"
 COMMAND_BASE: Final = ".base.aof"
 BASES: Final = (RDB_BASE, COMMAND_BASE)
@@ -58,5 +60,6 @@ def increment(prefix: bytes, sequence: int) -> bytes:
 
 def of_log(prefix: str, process: str) -> re.Pattern[str]:
     """Matches the files that a log may leave behind.  `process` is a pattern for the writer of temporary ones."""
-    own = rf"{BASE_OR_INCREMENT}|{SEGMENT_OR_SWAPS}(\{KEY_LIST})?|\{KEY_MAP}|\{RESERVE}|\{MANIFEST}\{TEMPORARY}"
+    lists = rf"(\{MANIFEST}|\{SPARE})\{TEMPORARY}"
+    own = rf"{BASE_OR_INCREMENT}|{SEGMENT_OR_SWAPS}(\{KEY_LIST})?|\{KEY_MAP}|\{RESERVE}|{lists}"
     return re.compile(rf"{re.escape(prefix)}({own})|{NEW_BASE}{process}(-[0-9]+)?\.aof")

@@ -156,7 +156,7 @@ def guess_manifest(prefix: bytes, files: list[bytes], most_increments: int = 1) 
     return manifest if manifest.base is not None and len(manifest.increments) <= most_increments else None
 
 
-def _without_replaced(prefix: bytes, files: list[bytes]) -> list[bytes]:
+def without_replaced(prefix: bytes, files: list[bytes]) -> list[bytes]:
     """A rewrite writes its base last.  So beside two bases and two increments, it had finished but for the manifest."""
     older: list[bytes] = []
     for kind in (rb"base\.(?:rdb|aof)", rb"incr\.aof"):
@@ -175,13 +175,27 @@ def later_increments(listed: Manifest, prefix: bytes, files: list[bytes]) -> lis
     return [name for name in sorted(files) if (found := pattern.fullmatch(name)) and int(found[1]) > last]
 
 
+def is_superseded(listed: Manifest, prefix: bytes, files: list[bytes]) -> bool:
+    """Whether a rewrite or a merge can explain that a file of the manifest is missing: a later one is there."""
+    present = set(files)
+    for entries, kind in (
+        ([] if listed.base is None else [listed.base], rb"\.base\.(?:rdb|aof)"),
+        (listed.segments, rb"-[0-9a-f]{8}\.seg\.aof"),
+    ):
+        if any(entry.name not in present for entry in entries):
+            pattern = re.compile(re.escape(prefix) + rb"\.([1-9][0-9]{0,17})" + kind)
+            if any((found := pattern.fullmatch(name)) and int(found[1]) > entries[-1].sequence for name in files):
+                return True
+    return False
+
+
 def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manifest | None:
     """The manifest for the files with these names, if they have replaced files that `listed` still names."""
     if {entry.name for entry in listed.files()} <= set(files):
         return None
     # A key list tells that its segment was there: a merge deletes both.
     known = sorted({name.removesuffix(names.KEY_LIST.encode()) for name in files})
-    found = guess_manifest(prefix, _without_replaced(prefix, known), len(files))
+    found = guess_manifest(prefix, without_replaced(prefix, known), len(files))
     if found is None or found.base is None or listed.base is None:
         return None
     # Each segment has a name of its own, so a manifest without any of these belongs to another copy of the folder.

@@ -21,15 +21,15 @@ from miniredis.formats.manifest import (
     SWAPS_SUFFIX,
     Manifest,
     ManifestEntry,
-    guess_manifest,
-    newer_manifest,
     parse_manifest,
 )
 from miniredis.persistence import remedies
 from miniredis.persistence.loading import LoadedFile, LoadError, inaccessible
 from miniredis.persistence.log_state import LogOnDisk, Rereader, fingerprint
+from miniredis.persistence.lost_manifest import LogFolder, keep_spare
 
 _DISPOSABLE: Final = (names.KEY_LIST, names.RESERVE, names.KEY_MAP)
+_NOTES: Final = (names.LOCK, names.SNAPSHOT_NOTE, names.USES, names.SPARE, names.GIT_ATTRIBUTES)
 
 
 class FilesInUse(LoadError):
@@ -106,10 +106,7 @@ class AofFiles:
         return [os.path.join(self.folder(), name) for name in self._names() if name.endswith(suffix) and name != own]
 
     def has_files(self) -> bool:
-        return any(
-            not name.endswith((names.LOCK, names.SNAPSHOT_NOTE, names.USES, names.GIT_ATTRIBUTES, *_DISPOSABLE))
-            for name in self._names()
-        )
+        return any(not name.endswith(_NOTES + _DISPOSABLE) for name in self._names())
 
     def set_aside(self) -> str:
         """Move the files of this log to a new directory, and return its name.  Raises OSError."""
@@ -119,7 +116,7 @@ class AofFiles:
             disk.make_folder(kept)
             self.manifest = Manifest()
             prefix = os.fsdecode(self.prefix())
-            for name in [prefix + names.MANIFEST, prefix, *self._strays()]:
+            for name in [prefix + names.MANIFEST, prefix + names.SPARE, prefix, *self._strays()]:
                 if disk.exists(os.path.join(folder, name)):
                     disk.rename(os.path.join(folder, name), os.path.join(kept, name))
             return kept
@@ -305,15 +302,28 @@ class AofFiles:
             if stray and not disk.exists(path):
                 raise self._bad_manifest(f"{self.folder()} has files ({stray[0]}) but no manifest to say what they are")
         entries = self.manifest.files()
+        if entries:
+            self._refuse_older_manifest()
         for entry in entries:
             self._check_file(entry, entry is entries[-1])
         return self.to_load()
 
+    def _refuse_older_manifest(self) -> None:
+        path = self.manifest_path()
+        try:
+            newer = LogFolder(self.disk, path).for_older(self.manifest)
+        except OSError:  # a folder can be loaded even if it cannot be listed
+            return
+        if newer is not None and not self.is_used_by_another():  # a writer may have gone on since the read
+            remedy = remedies.new_manifest(path, "the newer files", newer.doubt)
+            raise LoadError(remedies.explained(f"{path} is older than the files beside it", remedy))
+
     def _bad_manifest(self, problem: str) -> LoadError:
         path = self.manifest_path()
         found = []
-        if guess_manifest(self.prefix(), [os.fsencode(name) for name in self._names()]) is not None:
-            found.append(remedies.fix(path, "writes a manifest for the files that are there"))
+        with suppress(OSError):
+            if (new := LogFolder(self.disk, path).for_lost()) is not None:
+                found.append(remedies.new_manifest(path, "the files that are there", new.doubt))
         with suppress(OSError, FormatError):
             if not parse_manifest(self.disk.read_file(path), verify=False).is_empty():
                 found.append(remedies.renew_checksums(path))
@@ -359,9 +369,6 @@ class AofFiles:
             if self.disk.size(path) >= entry.size:
                 return
         manifest, present = self.manifest_path(), [os.fsencode(name) for name in self._names()]
-        if (newer := newer_manifest(self.manifest, self.prefix(), present)) is not None:
-            problem = f"{manifest} is older than the files beside it, which have replaced some that it lists"
-            raise LoadError(remedies.explained(problem, remedies.newer_files(manifest, len(newer.increments))))
         remedy = remedies.without_log(manifest) if entry is self.manifest.files()[0] else remedies.cut(manifest)
         if entry is self.manifest.base and self.manifest.segments:
             remedy = remedies.empty_base(manifest)
@@ -418,10 +425,22 @@ class AofFiles:
             if has_new_names:  # a disk may store the manifest's name before theirs
                 self.disk.sync_folder(os.path.dirname(path))
             self.disk.replace(path, text)
+            keep_spare(self.disk, path, written[1], text)
             with suppress(OSError):  # it only spares the reactor the first read of these files
                 LogOnDisk(self.disk, self._reader, path, written).state()
 
         return write
+
+    def renew_spare(self) -> None:
+        """At the start: another server may have written the manifest, or a kill may have left the spare behind."""
+        with suppress(OSError):
+            keep_spare(self.disk, self.manifest_path(), self.manifest, self.disk.read_file(self.manifest_path()))
+
+    def later_writes(self) -> list[str]:
+        """The paths of the increments with data that would follow those of the manifest."""
+        with suppress(OSError):
+            return LogFolder(self.disk, self.manifest_path()).later_writes(self.manifest)
+        return []
 
     def with_last_size(self, size: int) -> Manifest:
         """The manifest with this minimum size of the last increment; -1 for none."""

@@ -11,14 +11,6 @@ from typing import Final
 
 CHECK_AOF: Final = "miniredis-check-aof"
 IN_BASE: Final = "the functions, the definitions of indexes and other data outside keys"
-#: Only the lost manifest knew which files the interrupted work had completed.
-MAY_HAVE_SPILLS: Final = (
-    "Only the right manifest tells which segments have those commands already. If the files are from the time of a "
-    "long script or of auto-aof-rewrite-percentage 0, some may be applied twice"
-)
-INTERRUPTED: Final = (
-    "A rewrite or checkpoint was interrupted there, so some of the latest commands may be applied twice"
-)
 _PLAIN: Final = re.compile(r"[\w/\\:.@+=,-]+")
 
 
@@ -45,10 +37,10 @@ def drop_files(manifest: str) -> str:
     return f"Further files are missing too. {_command('--fix --force', manifest)} {effect}"
 
 
-def newer_files(manifest: str, increments: int) -> str:
-    if increments <= 1:
-        return fix(manifest, "writes a manifest for the newer files")
-    return f"{_command('--fix --force', manifest)} writes a manifest for the newer files. {INTERRUPTED}"
+def new_manifest(manifest: str, files: str, doubt: str) -> str:
+    if not doubt:
+        return fix(manifest, f"writes a manifest for {files}")
+    return f"{_command('--fix --force', manifest)} writes a manifest for {files}. {doubt}"
 
 
 def empty_base(manifest: str) -> str:

@@ -36,6 +36,11 @@ LOST_LOG: Final = ProblemKind(
     "Unless you have removed it on purpose, stop the server and put a copy of that directory in its place.",
     expiry_ms=24 * 3_600_000,
 )
+UNLISTED_WRITES: Final = ProblemKind(
+    "unlisted_writes",
+    "Unless you want the older data, stop the server and put the newer files and their manifest back.",
+    expiry_ms=24 * 3_600_000,
+)
 
 
 class Startup:
@@ -177,11 +182,16 @@ class Startup:
         files.begin_folder()
         if not self.checkpoints.is_passive:
             files.sync_after_kill()
+            files.renew_spare()
         for name in files.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted rewrite left")
         if strays := files.unread_strays():
+            later = files.later_writes() if files.manifest.increments and not self.checkpoints.is_passive else []
             place = files.folder() if files.may_lack_lines() else files.move_aside(strays)
             self.engine.log("warning", f"Not in the manifest, not loaded, and kept in {place}: {', '.join(strays)}")
+            if later:
+                cause = f"{', '.join(map(os.path.basename, later))} in {place} has later writes than the loaded files"
+                self.engine.problems.enter(UNLISTED_WRITES, "", f"{cause}, but the manifest does not list it")
         self.rewriter.complete_interrupted()
         if files.manifest.is_empty():
             base = files.next_base(self.engine.config.flag("aof-use-rdb-preamble"))

@@ -21,6 +21,7 @@ ELSEWHERE = {
     "app/test_shared_files.py": "sentinel_file_shared",
     "modules/search/ft/test_saved_terms.py": "index_file",
     "persistence/checkpoints/test_cold_start.py": "index_lacks_documents",
+    "persistence/checkpoints/test_lost_manifest.py": "unlisted_writes",
     "persistence/checkpoints/test_problems.py": "damaged_value failed_reads",
     "persistence/checkpoints/test_waste.py": "rewritten_values",
     "persistence/test_damage.py": "shortened_log lost_log",

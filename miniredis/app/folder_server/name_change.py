@@ -25,7 +25,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import parse_manifest
 
 #: The files of a log whose names change with its prefix.  The others keep their names, since the manifest lists them.
-PREFIXED: Final = (names.MANIFEST, names.SNAPSHOT_NOTE, names.USES)
+PREFIXED: Final = (names.MANIFEST, names.SPARE, names.SNAPSHOT_NOTE, names.USES)
 #: The files that each server makes for itself.
 NOT_TAKEN: Final = (names.LOCK, names.RESERVE, names.MANIFEST + names.TEMPORARY)
 

@@ -29,9 +29,6 @@ from miniredis.formats.manifest import (
     SWAPS_SUFFIX,
     Manifest,
     ManifestEntry,
-    guess_manifest,
-    later_increments,
-    newer_manifest,
     parse_manifest,
 )
 from miniredis.keyspace.segments.key_list import KeyList, segment_size
@@ -50,7 +47,8 @@ from miniredis.persistence.checks.segment_repair import (
 )
 from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.loading import MAGICS
-from miniredis.persistence.remedies import IN_BASE, INTERRUPTED, MAY_HAVE_SPILLS
+from miniredis.persistence.lost_manifest import LogFolder, Replacement, keep_spare
+from miniredis.persistence.remedies import IN_BASE
 from miniredis.resp.quoting import quote
 
 USAGE = (
@@ -65,7 +63,8 @@ removes or replaces is kept as FILE.unread-1. Without options it changes nothing
 
   --fix              cut a torn record or zero bytes from the end of the last file, accept that whole commands were
                      removed or added, replace a lost, damaged or older manifest, and drop the damaged keys of a segment
-  --fix --force      also end the log before any other damage, and write a damaged *.swap.aof anew
+  --fix --force      also end the log before any other damage, write a damaged *.swap.aof anew, and accept a
+                     manifest that can only be guessed
   --renew-checksums  accept all files as they are, after you have edited them
   --truncate-to-timestamp <unix seconds>
                      bring the log back to a moment since its last rewrite, if it notes the time
@@ -233,8 +232,7 @@ class LogCheck:
         if not path:
             self._manifest.base = ManifestEntry(os.fsencode(os.path.basename(self._named)), 1, BASE)
             return
-        prefix = os.fsencode(os.path.basename(path).removesuffix(names.MANIFEST))
-        files = [os.fsencode(name) for name in self._disk.list(self._folder or ".")]
+        folder = LogFolder(self._disk, path)
         try:
             self._manifest = parse_manifest(self._disk.read_file(path))
         except (FormatError, FileNotFoundError) as problem:
@@ -243,41 +241,39 @@ class LogCheck:
                 self._manifest = parse_manifest(self._disk.read_file(path), verify=False)
                 self._write_manifest()
                 return
-            # A key list tells that its segment was there, and how long it was.
-            known = {name.removesuffix(names.KEY_LIST.encode()) for name in files}
-            self._replace_manifest(str(problem), guess_manifest(prefix, sorted(known)))
+            self._replace_manifest(str(problem), folder.for_lost())
         else:
-            if (newer := newer_manifest(self._manifest, prefix, files)) is not None:
+            if (newer := folder.for_older(self._manifest)) is not None:
                 self._replace_manifest("it is older than the files beside it, and --fix lists these", newer)
-            for name in later_increments(self._manifest, prefix, files):
-                if self._disk.size(later := os.path.join(self._folder, os.fsdecode(name))):
-                    self._say(
-                        f"{later}: it has later writes, but the manifest does not list it, so they are not loaded"
-                    )
+            for later in folder.later_writes(self._manifest):
+                self._say(f"{later}: it has later writes, but the manifest does not list it, so they are not loaded")
 
-    def _replace_manifest(self, problem: str, guessed: Manifest | None) -> None:
+    def _replace_manifest(self, problem: str, new: Replacement | None) -> None:
         path, options = self._manifest_path, self._options
-        if guessed is not None:
-            self._manifest = guessed
-            for entry in guessed.segments:
-                with suppress(FileNotFoundError):
-                    entry.size = segment_size(self._disk.read_file(self._path(entry) + names.KEY_LIST))
-                entry.has_pending_pages = self._has_pages(entry)  # the next start knows better
-            if guessed.segments:  # other logs may be older than the record, and a start finds that out (upgrades.py)
-                guessed.record_format()
+        if new is not None:
+            self._manifest = new.manifest
+            if new.is_guessed:
+                self._describe_segments()
             self._foretell()
-            if guessed.segments and len(guessed.increments) == 1:
-                self._say(MAY_HAVE_SPILLS)
-        if not options.fix:
-            raise LogCheckError(f"{path}: {problem}")
         self._say(f"{path}: {problem}")
-        if guessed is None:
-            raise LogCheckError(f"{path}: not replaced, since the folder has not just one base and its increment")
-        if guessed.segments and not guessed.increments and not options.force:
-            raise LogCheckError(f"{path}: the *.incr.aof with the latest writes is lost too. --force accepts that")
-        if len(guessed.increments) > 1 and not options.force:
-            raise LogCheckError(f"{path}: not replaced. {INTERRUPTED}. --force accepts that")
+        if new is None:
+            raise LogCheckError(f"{path}: it cannot be replaced, since the files do not tell which base counts")
+        if new.doubt and not (options.fix and options.force):
+            raise LogCheckError(f"{path}: not replaced. {new.doubt}. --fix --force accepts that")
+        if not options.fix:
+            raise LogCheckError("--fix writes the manifest anew.")
+        if new.doubt:
+            self._say(new.doubt)
         self._write_manifest()
+
+    def _describe_segments(self) -> None:
+        """Add what the names of the files do not tell to a guessed manifest."""
+        for entry in self._manifest.segments:
+            with suppress(FileNotFoundError):
+                entry.size = segment_size(self._disk.read_file(self._path(entry) + names.KEY_LIST))
+            entry.has_pending_pages = self._has_pages(entry)  # the next start knows better
+        if self._manifest.segments:  # other logs may be older than the record, and a start finds that out (upgrades.py)
+            self._manifest.record_format()
 
     def _write_manifest(self) -> None:
         path = self._manifest_path
@@ -286,7 +282,8 @@ class LogCheck:
         if self._disk.exists(path) and not self._is_manifest_kept:
             self._say(f"{path}: the earlier one is kept in {self._disk.keep_rest(path, 0)}")
         self._is_manifest_kept = True
-        self._disk.replace(path, self._manifest.format(checksum=True))
+        self._disk.replace(path, text := self._manifest.format(checksum=True))
+        keep_spare(self._disk, path, self._manifest, text)
         self._say(f"{path}: written anew")
 
     # -- what a repair keeps
@@ -360,6 +357,8 @@ class LogCheck:
             self._replace_swaps(entry)
             return
         if not options.fix or not self._manifest_path:
+            if not report.size:
+                raise LogCheckError("Put it back if you can. --fix --force with the manifest drops all its keys.")
             raise LogCheckError(
                 "--fix with the manifest drops the damaged keys, and --renew-checksums accepts edits of whole records."
             )

@@ -70,6 +70,10 @@ def path_in(folder: str, entry: ManifestEntry) -> str:
     return os.path.join(folder, os.path.basename(os.fsdecode(entry.name)))
 
 
+def is_base_of_checkpoint(disk: Disk, path: str) -> bool:
+    return b"\xfa\x0acheckpoint" in disk.read_part(path, 0, AUX_BYTES)
+
+
 def hold(disk: Disk, folder: str, entries: list[ManifestEntry], other: str) -> list[ManifestEntry]:
     """Link complete files into another folder, and return entries with their sizes."""
     for entry in entries:
@@ -121,7 +125,7 @@ class Archive:
         """False for the base of a checkpoint, which has no keys."""
         if generation.base is None or generation.segments:
             return not generation.segments
-        return b"\xfa\x0acheckpoint" not in self.disk.read_part(path_in(self.log_folder, generation.base), 0, AUX_BYTES)
+        return not is_base_of_checkpoint(self.disk, path_in(self.log_folder, generation.base))
 
     def replaced(self, manifest: Manifest) -> list[Manifest]:
         """The whole generations that a manifest lists as history, and that are still there, oldest first."""

@@ -54,6 +54,7 @@ def test_greater_losses_need_force_and_keep_the_other_files(begin, segment, miss
     segment.write_bytes(segment.read_bytes().replace(b"precious", b"precioux"))
     for suffix in missing:
         os.unlink(f"{segment}{suffix}")
+    assert ("--fix --force" in check(segment)[1]) == ("" in missing)
     assert [check(segment, *words)[0] for words in (["--fix"], ["--fix", "--force"], [])] == [1, 0, 0]
     client = begin().client()
     assert client.run("EXISTS b tail") == b":2\r\n"
@@ -82,8 +83,11 @@ def test_a_lost_base_costs_no_key(begin, segment, damage):
 
 @pytest.mark.medium
 @pytest.mark.parametrize("size", [None, 0])
-def test_a_new_manifest_does_not_hide_a_segment_that_a_copy_has_lost(begin, segment, size):
+@pytest.mark.parametrize("has_spare", [True, False])
+def test_a_new_manifest_does_not_hide_a_segment_that_a_copy_has_lost(begin, segment, size, has_spare):
     (segment.parent / "appendonly.aof.manifest").unlink()
+    if not has_spare:
+        (segment.parent / "appendonly.aof.spare").unlink()
     segment.unlink() if size is None else os.truncate(segment, size)
     assert check(segment, "--fix")[0] == 1
     with pytest.raises(LoadError, match="--fix --force"):
@@ -157,7 +161,7 @@ def test_a_repair_keeps_as_many_keys_as_it_has_said(begin, segment, loss):
 
 
 @pytest.mark.medium
-def test_an_older_manifest_beside_an_interrupted_checkpoint_needs_force(begin, segment):
+def test_a_guess_beside_an_interrupted_checkpoint_needs_force(begin, segment):
     older = (manifest := segment.parent / "appendonly.aof.manifest").read_bytes()
     (server := begin()).checkpoint()
     server.stepwise().client().run("INCR n")
@@ -167,6 +171,7 @@ def test_an_older_manifest_beside_an_interrupted_checkpoint_needs_force(begin, s
     expected = server.digest()
     server.persistence.stop(False)
     manifest.write_bytes(older)
+    manifest.with_suffix(".spare").unlink()
     with pytest.raises(LoadError, match="--fix --force .* newer files.* may be applied twice"):
         begin("copy")
     assert [check(segment, *words)[0] for words in (["--fix"], ["--fix", "--force"], [])] == [1, 0, 0]
