@@ -47,7 +47,7 @@ class Disk:
         self.written = self.failures = 0
         #: When a call has last failed, also for lack of room.
         self.refused_s = -1.0
-        #: The number of manifests that were put in place.  `written` leaves them out.
+        #: The number of manifests that were put in place.  `written` leaves them and their spare copies out.
         self.manifests = 0
         #: Whether the files of the configuration are mounted one by one, as in a container.  They cannot be replaced,
         #: and the faults of this disk spare their bytes.

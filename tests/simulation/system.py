@@ -240,8 +240,8 @@ class SystemCalls:
         if self._disk.is_mounted(new):
             raise os_error(errno.EBUSY)
         self._change_names(posix.replace, old, new)
-        if str(new).endswith(".manifest"):
-            self._disk.manifests += 1
+        if str(new).endswith((".manifest", ".spare")):
+            self._disk.manifests += str(new).endswith(".manifest")
             self._disk.written -= os.stat(new).st_size
 
     rename = replace

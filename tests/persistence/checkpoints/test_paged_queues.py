@@ -376,6 +376,10 @@ def test_a_damaged_file_of_swaps_is_written_anew(begin, tmp_path, place):
 def test_a_manifest_that_was_written_anew_says_what_the_files_need(begin, tmp_path):
     fill(begin(**LIMIT), ["list"]).persistence.stop(False)
     (path,) = tmp_path.glob("data/*/*.manifest")
+    record = parse_manifest(path.read_bytes()).record
     path.unlink()
-    assert check(path, "--fix")[0] == 0
+    assert check(path, "--fix")[0] == 0 and parse_manifest(path.read_bytes()).record == record
+    path.unlink()
+    path.with_suffix(".spare").unlink()
+    assert check(path, "--fix", "--force")[0] == 0
     assert parse_manifest(path.read_bytes()).record == FormatRecord(features=frozenset([SEGMENTS, PENDING_PAGES]))
