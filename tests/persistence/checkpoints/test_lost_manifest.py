@@ -107,7 +107,8 @@ def test_a_repair_after_any_kill_keeps_exactly_the_newest_data(folder, tmp_path,
         for text in [None, *older[:1], *older[1:][-3:]]:
             status, said = repair(moment.write(copy, {MANIFEST: text}))
             # The first checkpoint lists its increment in the manifest before there is a spare.
-            assert status == 0 or (SPARE not in moment.files and "--force accepts that" in said), (place, said)
+            is_first = SPARE not in moment.files and not moment.number_of(".seg.aof")
+            assert status == 0 or (is_first and "--force accepts that" in said), (place, said)
             assert status or loaded(copy) == expected, (place, said)
         # The spare is as old as the manifest, or the files are those of a release that wrote none.
         for text in [None, *older[-1:]]:
