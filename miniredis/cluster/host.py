@@ -73,6 +73,8 @@ class EngineEnvironment(Environment):
         self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
+        #: When this replica was last in step with any primary of its shard; -1: not since it became one.
+        self._in_step_ms = -1
         #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self._dropping: list[int] = []
@@ -230,7 +232,6 @@ class EngineEnvironment(Environment):
 
     def _replicate(self, node: ClusterNode) -> None:
         replication = self.engine.role.replication
-        self._was_synced = False
         self._role_changes += 1
         self._dropping = []
         if replication is None:
@@ -238,6 +239,10 @@ class EngineEnvironment(Environment):
             self.engine.role.is_replica = True
             return
         port = node.port_by(self.engine.config.flag("tls-replication"))
+        if not self.engine.role.is_replica:
+            self._in_step_ms = -1
+        if not self.engine.role.is_replica or replication.primary_address() != (node.ip.decode(), port):
+            self._was_synced = False
         if port and node.ip:
             replication.follow(node.ip.decode(), port)
 
@@ -246,10 +251,20 @@ class EngineEnvironment(Environment):
         if replication is None or not node.port_by(tls=False) or not node.ip:
             return
         if replication.is_link_up():
-            self._was_synced = True
+            self._was_synced, self._in_step_ms = True, self.now_ms()
         host, port = replication.primary_address()
         if host != node.ip.decode() or port not in (node.port, node.tls_port):
             self.follow(node)
+        elif replication.is_link_up() and node.is_primary:
+            self._adopt_shard_id(node.shard_id)
+
+    def _adopt_shard_id(self, shard_id: bytes) -> None:
+        """Redis tells its shard ID only after the handshake, so a replica may have begun to follow under another."""
+        view = self.view
+        if view is not None and view.myself.shard_id != shard_id:
+            view.myself.shard_id = shard_id
+            view.save_later(sync=True)
+            view.routes_changed = True
 
     def prepare_promotion(self) -> bool:
         return self.engine.role.replication is None or self.engine.role.replication.prepare_promotion()
@@ -258,6 +273,7 @@ class EngineEnvironment(Environment):
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
     def change_shard(self) -> None:
+        self._in_step_ms = -1
         if self.engine.role.replication is not None:
             self.engine.role.replication.change_shard()
 
@@ -304,9 +320,7 @@ class EngineEnvironment(Environment):
         now_ms = self.now_ms()
         if replication.is_link_up():
             return max(now_ms - replication.heard_ms(), 0)
-        if not self._was_synced:
-            return NO_DATA_MS
-        return max(now_ms - replication.link_down_since_ms(), 0)
+        return NO_DATA_MS if self._in_step_ms < 0 else now_ms - self._in_step_ms
 
     # -- data
 

@@ -102,6 +102,8 @@ class PrimaryConnection(ConnectionUser):
         self.incoming: Incoming | None = None
         self.heard_ms: int = 0  # monotonic; 0 for never
         self.down_since_ms: int = 0
+        #: Whether the link to this address has been up, so that the data is that of the server there.
+        self.has_synced: bool = False
         self.attempts: Attempts = Attempts()
         #: Why the last connection to this primary has ended.
         self.last_problem: str = ""
@@ -161,6 +163,7 @@ class PrimaryConnection(ConnectionUser):
         self._forget_primary()
         self.attempts = Attempts()
         self.last_problem = ""
+        self.has_synced = self.has_synced and host == self.host and port == self.port
         self.host, self.port = host, port
         self.down_since_ms = self.now_ms()
         self._enter(LinkState.CONNECT)
@@ -241,6 +244,7 @@ class PrimaryConnection(ConnectionUser):
             if state == LinkState.CONNECTED:
                 self.attempts.succeed(self.now_ms() - self.down_since_ms)
                 self.sync_failure = self.stoppage = None
+                self.has_synced = True
                 self.history.note_data(has_data=True)
             self.down_since_ms = self.now_ms()
             self.on_link_changed()

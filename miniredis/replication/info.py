@@ -82,6 +82,7 @@ def _link_fields(primary_link: PrimaryLink) -> Fields:
         ("master_sync_in_progress", int(primary_link.state == LinkState.TRANSFER)),
         ("slave_read_repl_offset", stream.received if is_up and stream is not None else applied),
         ("slave_repl_offset", applied),
+        ("replica_has_synced", int(primary_link.has_synced)),
     ]
     down_ms = 0 if is_up else now_ms - primary_link.down_since_ms
     fields += [

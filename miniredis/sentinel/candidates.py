@@ -39,7 +39,7 @@ def objection(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: 
         return Objection.PRIORITY
     if replica.primary_link_down_ms > _longest_link_down_ms(primary, now_ms):
         return Objection.OUTDATED
-    return Objection.NO_DATA if replica.lacks_data else None
+    return Objection.NO_DATA if replica.lacks_data() else None
 
 
 def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
@@ -54,7 +54,7 @@ def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
 def holder_of_data(primary: Instance) -> Instance | None:
     """A replica that answers and has the data, whatever else speaks against its promotion."""
     answering = [each for each in primary.replicas.values() if each.is_connected and each.info_ms and not each.is_down]
-    return next((each for each in answering if not each.lacks_data and not each.is_alias_of(primary)), None)
+    return next((each for each in answering if not each.lacks_data() and not each.is_alias_of(primary)), None)
 
 
 def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_forced: bool = False) -> Instance | None:
@@ -67,10 +67,19 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     good = [each for each, found in judged.items() if found is None]
     if not good and is_forced and primary.is_down and holder_of_data(primary) is None:
         good = [each for each, found in judged.items() if found is Objection.NO_DATA]
-    # A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
-    return min(
-        good, key=lambda each: (each.is_new, each.is_over_limit, not each.sync.takes_part(), worth(each)), default=None
+    return min(good, key=lambda each: (_drawbacks(primary, each), worth(each)), default=None)
+
+
+def _drawbacks(primary: Instance, replica: Instance) -> tuple[bool, ...]:
+    """What makes a replica worse than any without it, the worst first.
+
+    If the origin of the data is unknown, a server that follows another or none may have other data.  A member of a
+    min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
+    """
+    follows = replica.reported_role == Role.REPLICA and primary.address.is_at(
+        replica.primary_host, replica.primary_port
     )
+    return replica.is_new, not (follows or primary.origins), replica.is_impaired, not replica.sync.takes_part()
 
 
 def worth(replica: Instance) -> tuple[int, int, bool, bytes]:

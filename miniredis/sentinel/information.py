@@ -20,17 +20,21 @@ class Information:
         #: The record of replication/history.py; and whether that rests only on the keys of files without one.
         self.lacks_data = False
         self.is_data_guessed = False
-        self.origin = b""
+        #: None if the server keeps no record, or has only guessed it.
+        self.origin: bytes | None = None
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
         self.primary_port = 0
         self.primary_link_up = False
+        #: Whether the link to that address has ever been up; only miniredis tells it.
+        self.has_synced = False
         self.primary_link_down_ms = 0
         self.priority = 100
         self.offset = 0
         self.is_announced = True
-        self.is_over_limit = False
+        #: Whether it says that it would evict or refuse writes as a primary, or that its data differs.
+        self.is_impaired = False
 
 
 def read_information(text: bytes) -> Information:
@@ -62,14 +66,18 @@ def read_information(text: bytes) -> Information:
             found.is_announced = value != b"0"
         elif name == b"replica_has_data":
             record = value
+        elif name == b"replica_has_synced":
+            found.has_synced = value == b"1"
         elif name == b"replica_data_origin":
             found.origin = value[:40]
-        elif name.startswith(b"problem") and value.startswith(b"kind=replica_over_limit,"):
-            found.is_over_limit = True
+        elif name.startswith(b"problem") and value.startswith((b"kind=replica_over_limit,", b"kind=replica_differs,")):
+            found.is_impaired = True
         else:
             _read_sync(found.sync, name, value)
     found.lacks_data = record == b"0" if record else _seems_to_lack_data(found, text)
     found.is_data_guessed = record == b"-1"
+    if found.is_data_guessed:
+        found.origin = None
     return found
 
 

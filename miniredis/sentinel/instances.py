@@ -262,12 +262,15 @@ class Instance:
         self.priority: int = 100
         self.offset: int = 0
         self.is_announced = True
-        self.lacks_data = False
+        self.reports_no_data = False
+        #: As `Information.origin`.
+        self.origin: bytes | None = None
         #: It was found during a full sync, which it has not finished: its data may be that of another primary.
         self.is_new = False
-        #: Of a primary: the origins of the data that it has served, also before restarts and failovers.
+        #: Of a primary: the origins of the data that it has served, also before restarts and failovers.  Its replicas
+        #: tell them too, so they are known even if the primary has ended before it was asked.
         self.origins: set[bytes] = set()
-        self.is_over_limit = False
+        self.is_impaired = False
         self.primary_changed_ms: int = now_ms
         #: The server outside of the group from which this sentinel has last ordered it back, and when.
         self.recalled_from = ("", 0)
@@ -296,6 +299,11 @@ class Instance:
     @property
     def is_connected(self) -> bool:
         return not self.link.is_broken(self.kind)
+
+    def lacks_data(self) -> bool:
+        """Whether this replica has never had the data of its primary; it may have that of another server."""
+        origins = self.primary.origins if self.primary is not None else set()
+        return self.reports_no_data or (self.origin is not None and bool(origins) and self.origin not in origins)
 
     def is_alias_of(self, other: Instance) -> bool:
         """Whether the same primary answers at both addresses.  Servers of tests may share their run id."""

@@ -212,9 +212,9 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
             primary.is_down
             or primary.in_failover
             or instance.primary_link_down_ms
-            or instance.lacks_data
+            or instance.lacks_data()
             or instance.is_new
-            or instance.is_over_limit
+            or instance.is_impaired
             # Or it must be reconfigured as soon as other sentinels confirm the new primary.
             or (instance.was_primary and instance.reported_role == Role.PRIMARY)
         )
@@ -340,11 +340,12 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     shares_history = information.sync.replication_id == watched.sync.replication_id
     if information.primary_link_up or shares_history:
         instance.is_new = False
-    if shares_history:
-        watched.origins.add(information.origin)
-    has_other_data = bool(information.origin and watched.origins) and information.origin not in watched.origins
-    instance.lacks_data = information.lacks_data or has_other_data or (instance.is_new and information.is_data_guessed)
-    instance.is_over_limit = information.is_over_limit
+    is_copy = information.has_synced and watched.address.is_at(information.primary_host, information.primary_port)
+    if instance is watched or (information.origin is not None and (shares_history or is_copy)):
+        watched.origins.add(information.origin or b"")
+    instance.origin = information.origin
+    instance.reports_no_data = information.lacks_data or (instance.is_new and information.is_data_guessed)
+    instance.is_impaired = information.is_impaired
     if information.role == Role.REPLICA:
         _take_replication(instance, information, now_ms)
     instance.info_ms = now_ms

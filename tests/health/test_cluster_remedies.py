@@ -231,6 +231,22 @@ async def test_a_shard_is_missing_from_a_search(site):
 
 
 @ends_healthy
+async def test_a_search_fails_while_the_replica_of_a_forgotten_primary_has_the_only_copy(site):
+    node, dead, replica = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
+    await node.repeat(CREATE_INDEX)
+    await dead.run("HSET a t word")
+    await replica.repeat("DBSIZE", "1")
+    name = dead.node_id()
+    dead.kill()
+    await node.run(f"CLUSTER FORGET {name}")
+    assert "have no owner" in str(await node.reply("FT.SEARCH i word"))
+    await lists(node, "shard_not_answering", "CLUSTER FAILOVER TAKEOVER")
+    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await node.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
+    await replica.reply(f"CLUSTER FORGET {name}")
+
+
+@ends_healthy
 async def test_slots_are_moved_without_masterauth(site):
     _, target = await site.start_cluster(0, 0, requirepass=PRIVATE)
     await target.run("CLUSTER MIGRATION IMPORT 0 5")

@@ -100,6 +100,55 @@ async def test_a_replica_of_other_data_is_not_promoted_before_its_first_sync(sit
     assert not stranger.is_primary
 
 
+async def test_a_replica_counts_although_the_sentinel_has_not_seen_the_new_data_of_the_primary(site):
+    primary, replica = await start_pair(site)
+    other = await site.start()
+    await other.run("SET k v")
+    await site.start_sentinel(primary)
+    await primary.run(f"REPLICAOF {other.host} 6379")
+    await replica.repeat("GET k", "b'v'")
+    primary.kill()
+    await replica.shows(20, role="master")
+
+
+@pytest.mark.parametrize("cause", ["data without an origin", "the sentinel restarts"])
+async def test_a_replica_that_has_followed_a_stranger_is_passed_over(site, cause):
+    primary, strayed = await start_pair(site, replica_priority=1)
+    await primary.run("SET k v")
+    full, stranger = await site.start_replica(primary), await site.start()
+    sentinel = await site.start_sentinel(primary)
+    if cause == "data without an origin":
+        stranger.service.replication.replication.history.origin = b""  # as that of a Redis
+    await strayed.run(f"REPLICAOF {stranger.host} 6379")
+    await strayed.repeat("DBSIZE", "0")
+    primary.kill()
+    if cause == "the sentinel restarts":
+        sentinel.kill()
+        await sentinel.boot()
+    await full.shows(20, role="master")
+    await strayed.repeat("GET k", "b'v'", within_s=20)
+
+
+@pytest.mark.medium
+async def test_a_repeated_order_to_follow_does_not_keep_a_replica_from_its_election(site):
+    own, _, _, replica = await site.start_cluster(1, 0, 0, cluster_replica_validity_factor=10)
+    name = own.node_id()
+    await site.sleep(0.5)
+    own.kill()
+    await replica.run(f"CLUSTER REPLICATE {name}")
+    await replica.shows(30, role="master")
+
+
+@pytest.mark.medium
+async def test_a_replica_stands_for_election_before_it_has_reached_its_promoted_sibling(site):
+    _, _, _, sibling, replica = nodes = await site.start_cluster(2, 0, 0, cluster_replica_validity_factor=10)
+    await sibling.run("ACL SETUSER default -psync -sync", "ACL SETUSER operator -psync -sync", "CLUSTER FAILOVER")
+    await replica.repeat("ROLE", sibling.host)
+    nodes[0].kill()
+    sibling.kill()
+    await replica.shows(30, role="master")
+
+
 async def test_an_emptied_server_is_passed_over_although_it_has_a_replica(site):
     primary, emptied = await start_pair(site, replica_priority=1)
     await primary.run("SET k v")
@@ -110,6 +159,21 @@ async def test_an_emptied_server_is_passed_over_although_it_has_a_replica(site):
     primary.kill()
     await full.shows(role="master")
     await emptied.repeat("GET k", "b'v'", within_s=20)
+
+
+async def test_a_sentinel_that_knows_no_origin_prefers_a_server_that_follows_the_primary(site):
+    primary, emptied = await start_pair(site, replica_priority=1)
+    await primary.run("SET k v")
+    full = await site.start_replica(primary, **LOG)
+    sentinel = await site.start_sentinel(primary)
+    sentinel.kill()
+    primary.kill()
+    await restart(full)
+    await restart(emptied, replicaof="10.0.0.9 6379")
+    history = emptied.service.replication.replication.history
+    history.note_data(has_data=True)  # of another server
+    await sentinel.boot()
+    await full.shows(20, role="master")
 
 
 async def test_no_order_promotes_an_empty_replica_over_one_with_the_data(site):
@@ -148,6 +212,13 @@ async def test_a_snapshot_counts_only_in_its_own_shard(site, is_moved, record):
     assert replica.figure("replica_has_data") == record
 
 
+@pytest.mark.medium
+async def test_a_replica_takes_the_shard_id_that_its_primary_tells_late(site):
+    primary, replica = await site.start_cluster(1)
+    primary.service.cluster.cluster.view.myself.shard_id = b"a" * 40
+    await replica.repeat("CLUSTER MYSHARDID", "a" * 40)
+
+
 async def test_wait_counts_a_first_replica_only_when_it_has_acknowledged(site):
     primary = await site.start()
     await primary.run("SET k v")
@@ -174,3 +245,8 @@ async def test_wait_counts_a_first_replica_only_when_it_has_acknowledged(site):
 )
 def test_keys_count_only_for_a_server_without_a_record(lines, lacks_data):
     assert read_information(lines.replace(" ", "\r\n").encode()).lacks_data == lacks_data
+
+
+@pytest.mark.parametrize(("kind", "is_impaired"), [("replica_differs", True), ("replica_mismatch", False)])
+def test_a_replica_that_knows_its_data_to_differ_is_the_last_choice(kind, is_impaired):
+    assert read_information(f"problem0:kind={kind},subject=".encode()).is_impaired == is_impaired

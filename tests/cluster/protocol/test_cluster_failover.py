@@ -40,7 +40,7 @@ def test_a_failed_primary_is_replaced_by_its_replica_and_returns_as_replica(firs
 
 def test_a_replica_with_outdated_data_does_not_start_an_election(first, replica, joined):
     replica.replication.link_up = False
-    replica.replication.down_since = 0
+    replica.world._in_step_ms -= 100 * replica.world.settings.node_timeout_ms
     first.is_down = True
     joined.run(6)
     assert replica.view.myself.is_replica
@@ -50,8 +50,8 @@ def test_a_replica_with_outdated_data_does_not_start_an_election(first, replica,
 @pytest.mark.medium
 def test_a_replica_that_never_synchronized_does_not_start_an_election(first, replica, joined):
     replica.replication.link_up = False
-    replica.replication.down_since = replica.cluster.world.now_ms()
     assert replica.view.myself.primary is not None
+    replica.world.change_shard()
     replica.world.follow(replica.view.myself.primary)
     first.is_down = True
     joined.run(6)
