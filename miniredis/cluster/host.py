@@ -73,8 +73,11 @@ class EngineEnvironment(Environment):
         self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
-        #: When this replica was last in step with any primary of its shard; -1: not since it became one.
+        #: When this replica was last in step with any primary; -1: not since it became a replica.
         self._in_step_ms = -1
+        #: The shard that this replica has last left, and the history and offset of the data that it had from there.
+        self._left_shard_id = b""
+        self._left_data = (b"", -1)
         #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self._dropping: list[int] = []
@@ -272,10 +275,16 @@ class EngineEnvironment(Environment):
     def lacks_data(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
-    def change_shard(self) -> None:
-        self._in_step_ms = -1
-        if self.engine.role.replication is not None:
-            self.engine.role.replication.change_shard()
+    def change_shard(self, shard_id: bytes) -> None:
+        """A replica that returns to its shard before it has got other data, as after a mistake, has that shard's."""
+        replication = self.engine.role.replication
+        if replication is None or self.view is None:
+            return
+        data = (self.history(), self.offset())
+        is_back = self._left_data == data and self._left_shard_id == shard_id
+        if self._left_data != data and self.view.myself.is_replica and not self.lacks_data():
+            self._left_shard_id, self._left_data = self.view.myself.shard_id, data
+        replication.change_shard(has_its_data=is_back)
 
     def leave_shard(self) -> None:
         for name in list(self.notes.texts):
@@ -320,7 +329,7 @@ class EngineEnvironment(Environment):
         now_ms = self.now_ms()
         if replication.is_link_up():
             return max(now_ms - replication.heard_ms(), 0)
-        return NO_DATA_MS if self._in_step_ms < 0 else now_ms - self._in_step_ms
+        return NO_DATA_MS if self._in_step_ms < 0 or replication.lacks_data() else now_ms - self._in_step_ms
 
     # -- data
 

@@ -25,14 +25,14 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.context import Client
-from miniredis.commands.declaration import DENYOOM, Command
+from miniredis.commands.declaration import DENYOOM, MAY_REPLICATE, WRITE, Command
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
-from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
+from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY, GATE_WRITES_REFUSED
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
@@ -171,12 +171,14 @@ class MemoryLimit(Rule):
         self.was_full = False
         #: Whether this replica lacks keys of its primary by eviction; replication resets it.
         self.has_evicted_as_replica = False
+        #: While it is set, nothing is evicted.  A new limit clears it, and so does a write that is not refused.
+        self.spares_keys = False
         self._modifications = ModifiedKeys(keyspace)
 
     def set_limit(self, limit: int) -> None:
         """Set the limit in bytes; 0 for none."""
         if limit != self.limit:
-            self._ceiling = ANY_BYTES
+            self._ceiling, self.spares_keys = ANY_BYTES, False
         self.limit = limit
         self._bound = limit or (ANY_BYTES // 2 if self._disk_limit > 0 else 0)
         if self._bound > 0 or self._clients.memory.limit > 0:
@@ -187,7 +189,7 @@ class MemoryLimit(Rule):
 
     def set_disk_limit(self, limit: int) -> None:
         if limit != self._disk_limit:
-            self._disk_limit, self._ceiling = limit, ANY_BYTES
+            self._disk_limit, self._ceiling, self.spares_keys = limit, ANY_BYTES, False
             self.set_limit(self.limit)
 
     def use_segments(self, room: RoomPolicy, refusals: Refusals) -> None:
@@ -221,6 +223,8 @@ class MemoryLimit(Rule):
         """Evict keys until memory is below the limit; if that fails, refuse commands that need memory."""
         if session.buffer_bytes > 0:
             session.count_buffers(0)  # its requests run again; what still waits after its turn is counted then
+        if self.spares_keys and command.flags & (WRITE | MAY_REPLICATE):
+            self.spares_keys = self._admission.gates & GATE_WRITES_REFUSED != 0
         refusals = self.refusals
         if refusals is not None and command.flags & DENYOOM and not (session.is_replaying or self._delivery.nesting):
             refusals.check_size(session, command, argv)
@@ -266,6 +270,8 @@ class MemoryLimit(Rule):
             ceiling, self._ceiling = self._ceiling, ANY_BYTES
             if self._admission.gates & GATE_LOADING:
                 return True  # the rest of the append-only file may change any key
+            if self.spares_keys:
+                return True
             if self._keyspace.is_frozen:
                 return True  # no evictions during a pause: replicas would have to receive them
             if self._keyspace.imports and not self._role.is_replica:

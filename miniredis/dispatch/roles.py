@@ -98,8 +98,8 @@ class Replication:
         """Forget the group of min-sync-replicas, before `promote` for a server that gives up its data."""
         raise NotImplementedError
 
-    def change_shard(self) -> None:
-        """The next primary has other data than ours, which may replace it, even in a min-sync-replicas group."""
+    def change_shard(self, *, has_its_data: bool) -> None:
+        """The data of the next primary may replace ours, even in a min-sync-replicas group."""
         raise NotImplementedError
 
     def may_have_last_copy(self) -> bool:

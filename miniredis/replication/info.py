@@ -38,6 +38,7 @@ def replication_fields(replication: ServerReplication) -> Fields:
     # In every role, since a replica of a sentinel's primary may have restarted as a primary.
     is_guessed = history.is_guessed and replication.group is None
     fields.append(("replica_has_data", 0 if replication.lacks_data() else -1 if is_guessed else 1))
+    fields.append(("replica_has_synced", int(engine.role.is_replica and replication.primary_link.has_synced)))
     fields.append(("replica_data_origin", history.origin if replication.group is None else b""))
     fields.append(("connected_slaves", len(primary.replicas)))
     fields.append(("replicas_waiting_psync", 0))  # no snapshot uses a connection of its own
@@ -82,7 +83,6 @@ def _link_fields(primary_link: PrimaryLink) -> Fields:
         ("master_sync_in_progress", int(primary_link.state == LinkState.TRANSFER)),
         ("slave_read_repl_offset", stream.received if is_up and stream is not None else applied),
         ("slave_repl_offset", applied),
-        ("replica_has_synced", int(primary_link.has_synced)),
     ]
     down_ms = 0 if is_up else now_ms - primary_link.down_since_ms
     fields += [

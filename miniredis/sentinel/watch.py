@@ -247,6 +247,8 @@ def ping(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
 def publish(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     """Publish a hello on the instance."""
     primary = instance.primary or instance
+    if instance.is_coordinated and instance.failover_state == FailoverStep.WAIT_PROMOTION:
+        return  # our own CLIENT PAUSE would hold the hello, and all later commands with it
     channel = instance.link.commands
     host = sentinel.announce_host or (channel.local_host() if channel is not None else "")
     if not host:

@@ -336,6 +336,32 @@ def test_a_live_folder(run, tmp_path, keywords):
         assert db.client().dbsize() == KEYS + 1
 
 
+@pytest.mark.parametrize("limit", ["maxmemory", "maxdisk"])
+def test_a_remembered_limit_evicts_only_after_a_write(run, tmp_path, limit):
+    with miniredis.open(folder := tmp_path / "data", maxmemory_policy="allkeys-random", **{limit: "2mb"}) as db:
+        db.client().config_set(limit, "100mb")
+        for number in range(KEYS):
+            db.client().hset(f"shop:{number}", "name", os.urandom(200_000).hex())
+    assert set(look(run, folder).values()) == {KEYS}
+    with miniredis.open(folder) as db:
+        assert db.client().dbsize() == KEYS
+        db.client().set("a", 1)
+        until(lambda: db.client().dbsize() < KEYS)
+
+
+@pytest.mark.parametrize("command", ["dbsize", "set a 1"])
+def test_the_shell_keeps_the_history_of_a_server(run, start, tmp_path, command):
+    miniredis.open(folder := tmp_path / "data").close()
+    process, _, client = start("miniredis", *LOG, "--aof-history-seconds", "9999")
+    client.set("large", os.urandom(2 << 20))
+    client.flushall()
+    stop(process)
+    assert run("shell", folder, *command.split())[0] == 0
+    assert sum(path.stat().st_size for path in (folder / "appendonlydir").iterdir()) < 1 << 20
+    assert run("restore", folder, "--before-flush", "earlier")[0] == 0
+    assert keys_in("earlier") == 1
+
+
 def test_a_closed_folder_and_its_parent(run, tmp_path):
     with miniredis.open(folder := tmp_path / "data" / "app") as db:
         fill(db.client())

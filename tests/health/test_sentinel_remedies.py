@@ -78,6 +78,19 @@ async def test_the_quorum_is_too_high(site):
 
 
 @ends_healthy
+async def test_a_slow_coordinated_failover_ends_the_pause_of_the_old_primary(site):
+    primary, replica = await start_pair(site)
+    sentinel = await site.start_sentinel(primary)
+    await sentinel.run("SENTINEL SET m down-after-milliseconds 20000 failover-timeout 200000")
+    with site.cut(primary, replica):
+        await primary.run("SET k v")
+        await sentinel.run("SENTINEL FAILOVER m COORDINATED")
+        await site.sleep(3)
+    await replica.shows(role="master")
+    await site.until(lambda: "cmdstat_client|unpause" in primary.peek("INFO commandstats").decode(), 10)
+
+
+@ends_healthy
 async def test_the_only_replica_has_priority_0_and_then_too_little_room(site):
     primary, replica = await start_pair(site, replica_priority=0)
     await primary.run("SETRANGE private 3000000 x")

@@ -140,6 +140,18 @@ async def test_a_repeated_order_to_follow_does_not_keep_a_replica_from_its_elect
 
 
 @pytest.mark.medium
+async def test_a_replica_that_was_sent_to_another_shard_and_back_keeps_its_record(site):
+    own, other, _, replica = await site.start_cluster(1, 0, 0, cluster_replica_validity_factor=10)
+    name = own.node_id()
+    await other.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 100")
+    await replica.run(f"CLUSTER REPLICATE {other.node_id()}")
+    assert replica.figure("replica_has_data") == "0"
+    own.kill()
+    await replica.run(f"CLUSTER REPLICATE {name}")
+    await replica.shows(30, role="master")
+
+
+@pytest.mark.medium
 async def test_a_replica_stands_for_election_before_it_has_reached_its_promoted_sibling(site):
     _, _, _, sibling, replica = nodes = await site.start_cluster(2, 0, 0, cluster_replica_validity_factor=10)
     await sibling.run("ACL SETUSER default -psync -sync", "ACL SETUSER operator -psync -sync", "CLUSTER FAILOVER")

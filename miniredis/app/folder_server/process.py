@@ -77,7 +77,7 @@ class EmbeddedProcess(ServerProcess):
         self._is_unused = False
         self._has_tried_shrinking = False
         self._slow_close: SlowClose | None = None
-        #: What was set aside until the end of the start, whose warnings have named it.
+        #: The files that were set aside until the end of the start.
         self._unread_at_start: set[str] = set()
         self._members: Members | None = None
         self._linger = Linger(self._folder, lambda: self.server.engine.time.monotonic_ns() / 1e9)
@@ -95,6 +95,7 @@ class EmbeddedProcess(ServerProcess):
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)
         self.server.persistence.persistence.live.answers_unwritten = False
         self.server.persistence.persistence.checkpoints.is_passive = self._folder.purpose() is Purpose.READING
+        self._spare_found_data()
         self.server.upkeep.rounds += [
             self._make_way,
             self._watch_sockets,
@@ -103,6 +104,16 @@ class EmbeddedProcess(ServerProcess):
         ]
         self._serve_others = self.server.engine.process.while_busy
         self.server.engine.process.while_busy = self._while_busy
+
+    def _spare_found_data(self) -> None:
+        """The last server may have had a higher limit or a history, which the folder does not remember.
+
+        So a program that only looks evicts nothing, and no rewrite deletes the history in the log that was found.
+        """
+        given, is_reader = self._settings.keywords.keys(), self._folder.purpose() is Purpose.READING
+        self.server.engine.memory_limit.spares_keys = is_reader or not given & {"maxmemory", "maxdisk"}
+        has_choice = "aof-history-seconds" in given | self._settings.remembered.keys()
+        self.server.persistence.persistence.history.keeps_found = not (has_choice or is_reader)
 
     # -- start
 
@@ -270,7 +281,8 @@ class EmbeddedProcess(ServerProcess):
 
     def _report_set_aside(self) -> None:
         with suppress(OSError):
-            if kept := sorted(self._folder.unread_names() - self._unread_at_start):
+            new, foretold = self._folder.unread_names() - self._unread_at_start, " ".join(self._warnings)
+            if kept := sorted(name for name in new if name not in foretold):
                 news = "Data was set aside while it was open, as happens when Redis runs in the same folder"
                 self._folder.write(SET_ASIDE_NOTE, f"{news}. It is not loaded, and lies in {', '.join(kept)}")
 

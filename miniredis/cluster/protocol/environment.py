@@ -85,7 +85,7 @@ class Environment:
     def leave_shard(self) -> None:
         """Our data will no longer be that of our shard."""
 
-    def change_shard(self) -> None:
+    def change_shard(self, shard_id: bytes) -> None:
         """The data of the next primary may replace ours, although it is of another min-sync-replicas group."""
 
     def promotion_refusal(self) -> str:

@@ -47,6 +47,7 @@ INCOMPLETE: Final = ".tmp"
 CURRENT: Final = "current"
 #: A generation is complete when its increments reach this multiple of the bytes with which the next would begin.
 OUTWEIGHS: Final = 2
+_TIME_MARK: Final = b"\n#HISTORY:"
 _NAME: Final = re.compile(r"([0-9]+)-([0-9]+)-([0-9a-f]{16})")
 #: The end of the name of a place, with the identity of its owner.  Places of release 0.4 have none.
 _OWNER: Final = re.compile(r"-of-(\w+)-(\w{8})\Z")
@@ -126,6 +127,16 @@ class Archive:
         if generation.base is None or generation.segments:
             return not generation.segments
         return not is_base_of_checkpoint(self.disk, path_in(self.log_folder, generation.base))
+
+    def has_time_marks(self, generation: Manifest) -> bool:
+        """Whether a server with a history has written any of these increments.  This reads them whole."""
+        for entry in generation.increments:
+            before = b"\n"
+            for part in self.disk.parts_of(path_in(self.log_folder, entry)):
+                if _TIME_MARK in before + part:
+                    return True
+                before = part[-len(_TIME_MARK) :]
+        return False
 
     def replaced(self, manifest: Manifest) -> list[Manifest]:
         """The whole generations that a manifest lists as history, and that are still there, oldest first."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator
+from functools import partial
 from threading import Lock
 from typing import Final
 
@@ -39,6 +40,8 @@ class Keeper:
         self._next_ns: int = 0
         #: The sequence of the last increment that lacks a change.
         self._incomplete: int = 0
+        #: Whether the first rewrite keeps a log with the marks of a history, although aof-history-seconds is 0.
+        self.keeps_found = False
         engine.storage.on_unlogged_change.append(self._note_unlogged_change)
 
     def _note_unlogged_change(self) -> None:
@@ -57,6 +60,8 @@ class Keeper:
         """
         seconds, old = self._engine.config.int("aof-history-seconds"), self._files.manifest.copy()
         old.increments = [entry for entry in old.increments if entry not in new.increments]
+        if not seconds and self.keeps_found:
+            return partial(self._keep_found, self._archive(), old, self._engine.keyspace.now_ms // 1000)
         if not seconds or not old.increments:
             return lambda: None
         archive, now_s = self._archive(), self._engine.keyspace.now_ms // 1000
@@ -68,6 +73,12 @@ class Keeper:
                     archive.add(old, now_s, following, now_s - seconds)
 
         return work
+
+    def _keep_found(self, archive: Archive, old: Manifest, now_s: int) -> None:
+        with self._lock:
+            if archive.has_time_marks(old):
+                archive.add(old, now_s)
+        self.keeps_found = False
 
     def before(self, delete: Callable[[], None]) -> Callable[[], None]:
         """A function for the thread that keeps the manifest's history, and only then calls `delete`."""

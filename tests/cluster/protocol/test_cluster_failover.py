@@ -51,7 +51,7 @@ def test_a_replica_with_outdated_data_does_not_start_an_election(first, replica,
 def test_a_replica_that_never_synchronized_does_not_start_an_election(first, replica, joined):
     replica.replication.link_up = False
     assert replica.view.myself.primary is not None
-    replica.world.change_shard()
+    replica.world._in_step_ms = -1
     replica.world.follow(replica.view.myself.primary)
     first.is_down = True
     joined.run(6)
