@@ -26,6 +26,7 @@ import os
 from contextlib import suppress
 from enum import Enum
 from io import FileIO, TextIOWrapper
+from stat import S_ISREG
 from typing import Final, TypeAlias
 
 from miniredis import operating_system
@@ -34,7 +35,7 @@ from miniredis.data_folder.format_record import (
     FormatRecord,
     read_record,
 )
-from miniredis.data_folder.names import FILE_NAMES, UNREAD
+from miniredis.data_folder.names import FILE_NAMES
 from miniredis.operating_system import LockMode, sharing
 from miniredis.operating_system.other_processes import Listener, server_in
 
@@ -133,9 +134,12 @@ class Folder:
         server = server_in(self.path)
         return None if server is None or server.is_ours() else server
 
-    def unread_names(self) -> set[str]:
-        """The files and folders that a server has set aside, since it had not loaded them."""
-        return {name for name in os.listdir(self.path) if UNREAD in name}
+    def contents(self) -> dict[str, object]:
+        """A mark for each name in the folder.  A file keeps its mark when it is renamed, but not when it is written."""
+        found = {name: os.lstat(os.path.join(self.path, name)) for name in os.listdir(self.path)}
+        return {
+            name: (each.st_ino, each.st_mtime_ns) if S_ISREG(each.st_mode) else name for name, each in found.items()
+        }
 
     def _has_data(self) -> bool:
         return any(os.path.exists(os.path.join(self.path, name)) for name in FILE_NAMES.values())

@@ -65,12 +65,11 @@ class DataFiles:
     def newer_names(self, chosen: Directives) -> dict[str, str]:
         """The directives for files that are newer than all that a start would load, unless `chosen` rules them out."""
         logs = [] if chosen.keys() & {"appendfilename", "appenddirname", "appendonly"} else self.manifests()
-        snapshots = []
-        if "dbfilename" not in chosen and not Folder(self._folder).was_opened():
-            snapshots = [path for path in self.snapshots() if _head(path) != _head(self.snapshot)]  # not its copies
+        snapshots = [] if "dbfilename" in chosen else self.snapshots()
+        snapshots = [path for path in snapshots if _head(path) != _head(self.snapshot)]  # not its copies
         # A copy of the log has later file times too, but no later base.  A base of commands has no time.
         own_base_s = _base_s(self.manifest)
-        copies = [path for path in logs if 0 < _base_s(path) <= own_base_s or _is_continued(path, self.manifest)]
+        copies = [path for path in logs if 0 < _base_s(path) < own_base_s or _is_continued(path, self.manifest)]
         logs = [path for path in logs if path not in copies or _is_written(path)]
         # A server with a log writes a snapshot when it stops, so a snapshot counts only where there is no log.
         newest_log = max(logs, key=_log_time, default=self.manifest)
@@ -80,7 +79,10 @@ class DataFiles:
             folder, name = os.path.split(newest_log.removesuffix(names.MANIFEST))
             return {"appenddirname": os.path.basename(folder), "appendfilename": name}
         newest = max([self.snapshot, *snapshots], key=lambda path: (_saved_s(path), _changed(path)))
-        if not own_log_time and newest != self.snapshot:
+        # Our snapshots say themselves if they continue the log.  Any other in a folder of `open` is a user's copy.
+        continues_log = _aux(newest, b"log-state")[:12].find(b"after ") > 0 and _saved_s(newest) >= int(own_log_time)
+        is_only_data = not own_log_time and not Folder(self._folder).was_opened()
+        if newest != self.snapshot and (is_only_data or (continues_log and _changed(newest) > own_log_time)):
             return {"dbfilename": os.path.basename(newest)}
         return {}
 

@@ -21,7 +21,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.load_delay import LoadDelay
 from miniredis.dispatch.write_refusals import refuse_writes
-from miniredis.operating_system import unpatched
+from miniredis.operating_system import after_fork_in_child, unpatched
 from miniredis.persistence.info import provide_info
 from miniredis.persistence.loading import LoadError, Loading
 from miniredis.persistence.persistence import Persistence
@@ -32,6 +32,8 @@ PROGRESS_EVERY_NS: Final = 5_000_000_000
 READERS: Final = 4
 #: With `appendfsync always`, the server waits this long for a sync, unless the previous sync took longer.
 SYNC_WAIT_NS: Final = 2_000_000
+_worker_threads: Final[set[int]] = set()
+after_fork_in_child(_worker_threads.clear)  # new threads would get the same IDs
 
 
 class Worker:
@@ -85,6 +87,7 @@ class Worker:
             self._serving.release()
 
     def _serve(self) -> None:
+        _worker_threads.add(thread := unpatched.thread.get_ident())
         try:
             while (work := self._queue.get()) is not None:
                 try:
@@ -93,7 +96,13 @@ class Worker:
                     Logger(namespace="miniredis").failure("work in the thread {name} failed", name=self._name)
                 del work  # it may refer to much data
         finally:
+            _worker_threads.discard(thread)
             self._serving.release()
+
+
+def is_in_worker() -> bool:
+    """Whether the caller runs in the thread of a `Worker`, as a destructor may."""
+    return unpatched.thread.get_ident() in _worker_threads
 
 
 class PersistenceService(Service):

@@ -19,6 +19,7 @@ from twisted.python.failure import Failure
 
 from miniredis.app.reactor import new_reactor
 from miniredis.operating_system import unpatched
+from miniredis.persistence.service import is_in_worker
 from miniredis.private_names import keep_from_io_thread
 from miniredis.testing.real_threads import real_threading, real_threads
 
@@ -99,7 +100,7 @@ class Background:
         """
         if not self.is_running():
             raise RuntimeError(NOT_RUNNING)
-        if self.is_this_thread():
+        if self.is_this_thread() or is_in_worker():
             raise RuntimeError(OWN_THREAD)
         results: list[object] = []
         ready = _held_lock()
@@ -129,8 +130,8 @@ def _held_lock() -> unpatched.thread.LockType:
 
 
 def is_in_background() -> bool:
-    """Whether the caller runs in the reactor's thread."""
-    return _background is not None and _background.is_this_thread()
+    """Whether the caller runs in the reactor's thread, or in a thread for files, for which replies may wait."""
+    return is_in_worker() or (_background is not None and _background.is_this_thread())
 
 
 def background() -> Background:

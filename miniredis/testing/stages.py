@@ -21,7 +21,7 @@ from miniredis.operating_system import after_fork_in_child
 from miniredis.operating_system.descriptors import give_up_addresses
 from miniredis.scripting.runner import ScriptRunner
 from miniredis.server.listener import bind_tcp
-from miniredis.testing.background import background
+from miniredis.testing.background import background, is_in_background
 from miniredis.testing.clock import MAX_CALLS_OF_NODES, ClockReactor, MovableClock
 from miniredis.testing.disk import FullDisk
 from miniredis.testing.in_memory.memory_stage import Stage, StartFailed
@@ -91,6 +91,8 @@ class ReactorStage(Stage):
             # Opened here, so that no other process can use the port before the server does.
             self._opened.append(self._free_port())
             config.assign("port", b"%d" % self._opened[0].getsockname()[1])
+            if "unixsocket" in self._given:  # a server that inherits a socket opens no other
+                self._opened.pop().close()
         if "bind" not in self._given:
             config.assign("bind", HOST.encode())
         self.disk = FullDisk()
@@ -174,7 +176,7 @@ class ThreadStage(ReactorStage):
         if not self._background.is_running():
             return
         self._limit_scripts()
-        if self._background.is_this_thread():
+        if is_in_background():
             self._background.call_soon(self._end)
         else:
             self._background.call(self._end)

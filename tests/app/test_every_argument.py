@@ -362,6 +362,21 @@ def test_the_shell_keeps_the_history_of_a_server(run, start, tmp_path, command):
     assert keys_in("earlier") == 1
 
 
+@pytest.mark.parametrize(
+    "options", [["--dbfilename", "shop.rdb"], [*LOG, "--appenddirname", "logs"], [*LOG, "--appendfilename", "shop.aof"]]
+)
+def test_a_folder_of_ours_that_a_server_has_used_with_other_names(run, start, tmp_path, options):
+    with miniredis.open(folder := tmp_path / "data") as db:
+        db.client().hset("shop:0", "name", 0)
+    process, _, client = start("miniredis", *options)
+    fill(client)
+    stop(process)
+    status, _, errors = run("backup", folder, "copy")
+    assert (status, " ".join(options[-2:]).removeprefix("--") in errors) == (1, True)
+    assert run("backup", *errors.partition("shell or backup ")[2].split(), folder, "copy")[0] == 0
+    assert keys_in("copy") == KEYS
+
+
 def test_a_closed_folder_and_its_parent(run, tmp_path):
     with miniredis.open(folder := tmp_path / "data" / "app") as db:
         fill(db.client())

@@ -13,6 +13,7 @@ from unittest.mock import patch
 import pytest
 
 from embedded.processes import run_python
+from miniredis.persistence.service import Worker
 from miniredis.scripting.runner import ScriptRunner
 from miniredis.testing import FakeRedis, FakeServer, MiniRedis
 from miniredis.testing.background import Background, background
@@ -53,6 +54,25 @@ def test_a_use_that_interrupts_the_start_of_a_fake_is_refused():
             return super()._new_stage(config)
 
     assert FakeRedis(server=Interrupted()).ping()
+
+
+def test_a_command_in_the_thread_for_files_is_refused(start: Start):
+    client, worker, outcomes = start("thread").client(), Worker("files"), []
+
+    def release() -> None:
+        with pytest.raises(RuntimeError, match="own thread"):
+            client.ping()
+        outcomes.append("refused")
+
+    worker.run(release)
+    worker.stop()
+    assert outcomes == ["refused"] and client.ping()
+
+
+def test_a_unix_socket_needs_no_port(tmp_path: Path):
+    with MiniRedis(unixsocket=str(tmp_path / "s")) as server, socket.socket(socket.AF_UNIX) as local:
+        local.connect(str(tmp_path / "s"))
+        assert server.client().ping()
 
 
 def test_a_command_in_the_thread_of_the_server_is_refused_and_spoils_no_connection(start: Start):

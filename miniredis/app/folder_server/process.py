@@ -25,6 +25,7 @@ from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
 from miniredis.data_folder.copying import keep_line_ends
 from miniredis.data_folder.folder import LOG_FILE, SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, Directives, Purpose
+from miniredis.data_folder.names import UNREAD
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.embedded.channel import READY, WARNING, WORKER_SUFFIX, Launch
@@ -77,8 +78,8 @@ class EmbeddedProcess(ServerProcess):
         self._is_unused = False
         self._has_tried_shrinking = False
         self._slow_close: SlowClose | None = None
-        #: The files that were set aside until the end of the start.
-        self._unread_at_start: set[str] = set()
+        #: The marks of `Folder.contents` at the end of the start, which has warned of all that it has not loaded.
+        self._contents_at_start: set[object] = set()
         self._members: Members | None = None
         self._linger = Linger(self._folder, lambda: self.server.engine.time.monotonic_ns() / 1e9)
         self._power_cuts = PowerCuts(self._folder, self.server.persistence.persistence)
@@ -164,7 +165,7 @@ class EmbeddedProcess(ServerProcess):
             return
         self._keep_line_ends()
         with suppress(OSError):  # the disk is full
-            self._unread_at_start = self._folder.unread_names()
+            self._contents_at_start = set(self._folder.contents().values())
             self._folder.note_serving()
         self._power_cuts.keep_note()
         if self._folder.purpose() is Purpose.READING:
@@ -281,8 +282,9 @@ class EmbeddedProcess(ServerProcess):
 
     def _report_set_aside(self) -> None:
         with suppress(OSError):
-            new, foretold = self._folder.unread_names() - self._unread_at_start, " ".join(self._warnings)
-            if kept := sorted(name for name in new if name not in foretold):
+            found = self._folder.contents().items()
+            kept = sorted(name for name, mark in found if UNREAD in name and mark not in self._contents_at_start)
+            if kept:
                 news = "Data was set aside while it was open, as happens when Redis runs in the same folder"
                 self._folder.write(SET_ASIDE_NOTE, f"{news}. It is not loaded, and lies in {', '.join(kept)}")
 
