@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import os
 import re
+import socket
+import sys
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -61,6 +63,12 @@ class Argument:
         """For a number on which no server listens: release 0.8 made a folder of it."""
         return Argument(Kind.NOTHING, self.name, self.url, os.path.realpath(self.name))
 
+    def warn_of_port(self) -> None:
+        """Say on standard error that a number is taken for a folder, if a server listens on that port."""
+        if self.kind is not Kind.SERVER and re.fullmatch("[0-9]{1,5}", self.name):
+            with suppress(OSError, OverflowError), socket.create_connection(("127.0.0.1", int(self.name)), 1):
+                print(f"{self.name} is taken for the folder. Write :{self.name} for that port.", file=sys.stderr)
+
     def demand_folder(self, advice: str) -> None:
         """Raises `ArgumentError` for a server, with this advice, and where there is no database."""
         if self.kind is Kind.SERVER:
@@ -78,6 +86,8 @@ class Argument:
             return f"{self.name} is a file; name the folder that has it"
         if not os.path.isdir(self.path):
             return f"there is no folder {self.name}; write HOST:PORT for a server"
+        if not os.access(self.path, os.R_OK | os.X_OK):
+            return f"this user may not read the folder {self.name}"
         with suppress(OSError):
             if self.files().manifests(is_log_folder=True):
                 return f"{self.name} has only the log of a database; name the folder above it"

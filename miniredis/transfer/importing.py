@@ -16,6 +16,7 @@ from typing import Any, Final, NamedTuple
 import redis
 
 from miniredis.data_folder.argument import Kind, argument_of
+from miniredis.embedded.places import MEMORY
 from miniredis.transfer import database as databases
 from miniredis.transfer.columns import TYPE_NAMES, Type, Wish
 from miniredis.transfer.csv_rows import Quoting
@@ -225,7 +226,10 @@ def _run(options: argparse.Namespace, connect: Connect) -> int:
             work.guesses.write(options.schema)
             say(f"Wrote the guesses to {options.schema}.  Correct them there, and import with the same --schema.")
         # Only now, so that a file that is refused neither makes nor adopts a folder.
-        if is_missing := is_new and not os.path.isdir(argument.path):
+        is_missing = is_new and not os.path.isdir(argument.path)
+        if options.database == MEMORY:
+            say(f"{MEMORY} is a temporary database, so nothing is kept.")
+        elif is_missing:
             say(f"{'Would create' if options.dry_run else 'Creating'} the folder {options.database}.")
         if is_new and not options.dry_run:
             looking.close()

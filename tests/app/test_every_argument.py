@@ -377,6 +377,20 @@ def test_a_folder_of_ours_that_a_server_has_used_with_other_names(run, start, tm
     assert keys_in("copy") == KEYS
 
 
+def test_a_folder_that_is_named_like_the_port_of_a_server(run, start):
+    _, port, _ = start("redis8")
+    with miniredis.open(str(port)) as db:
+        fill(db.client())
+    uses = [f"shell {port} dbsize", f"backup {port} b", f"export - {port} --prefix shop:", f"import ../new.csv {port}"]
+    outcomes = [run(*each.split()) for each in uses]
+    assert [(status, errors.count(f"Write :{port}")) for status, _, errors in outcomes] == [(0, 1)] * len(uses)
+
+
+def test_an_import_into_memory_says_that_nothing_is_kept(run):
+    assert "nothing is kept" in run("import", "../new.csv", ":memory:")[1]
+    assert os.listdir() == []
+
+
 def test_a_closed_folder_and_its_parent(run, tmp_path):
     with miniredis.open(folder := tmp_path / "data" / "app") as db:
         fill(db.client())

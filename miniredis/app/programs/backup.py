@@ -32,6 +32,7 @@ from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.keywords import directives_of
 from miniredis.embedded.rival_snapshot import reading_keywords
 from miniredis.formats.errors import FormatError
+from miniredis.operating_system import RELOAD_SIGNALS, STOP_SIGNALS
 from miniredis.persistence.checks.check_rdb import CHUNK, check_rdb
 from miniredis.remote.blocking import BlockingClient
 from miniredis.replication.handshake import FORMAT_VERSION
@@ -60,7 +61,8 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
 
 def main(words: Sequence[str]) -> int:
     options = parse_options(words)
-    earlier_handler = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    ending = [number for number in (*STOP_SIGNALS, *RELOAD_SIGNALS) if signal.getsignal(number) is not signal.SIG_IGN]
+    earlier_handlers = {number: signal.signal(number, signal.default_int_handler) for number in ending}
     try:
         target, directives = places.name_of(options.target), directives_of(dict(options.keywords))
         if target == places.MEMORY:
@@ -87,7 +89,8 @@ def main(words: Sequence[str]) -> int:
     except KeyboardInterrupt:
         return INTERRUPTED
     finally:
-        signal.signal(signal.SIGTERM, earlier_handler)
+        for number, handler in earlier_handlers.items():
+            signal.signal(number, handler)
     print(f"{options.target} passed the check.  Keys: {report.keys:,}; bytes: {report.size:,}.")
     print("To use it, give a copy of that folder to miniredis.open, or to a server as its --dir.")
     return 0
@@ -102,8 +105,7 @@ def _back_up_folder(source: Argument, directives: Directives, readonly: bool, ta
     """Starts no server in the source: the application would have to join it, and could not give its keywords."""
     if source.kind is Kind.NOTHING:
         raise ValueError(f"{source.name} is no folder with a database: {source.absence()}")
-    if source.name.isdigit() and int(source.name) < 65536 and ServerPlace(f"redis://127.0.0.1:{source.name}").listens():
-        print(f"{source.name} is taken for the folder. Write :{source.name} for that port.", file=sys.stderr)
+    source.warn_of_port()
     folder, files = Folder(source.path), source.files(directives)
     if source.kind is Kind.LIVE:
         with suppress(ConnectionError):  # the server has just stopped, and has saved
