@@ -19,7 +19,9 @@ from miniredis.data_folder.disk import Disk
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import (
     LAST_SEGMENT_SEQUENCE,
+    SEGMENT_SUFFIX,
     Manifest,
+    ManifestEntry,
     guess_manifest,
     is_superseded,
     later_increments,
@@ -102,9 +104,16 @@ class LogFolder:
         if is_behind or _names_in(spare) == _names_in(listed):
             return None
         # A whole log that the spare does not continue is a backup, which was copied over the newer files.
-        if is_whole and all(entry.name != listed.increments[-1].name for entry in spare.increments + spare.history):
-            return None
-        return Replacement(spare)
+        is_continued = is_whole and listed.increments[-1].name in {e.name for e in spare.increments + spare.history}
+        return None if is_whole and not (is_continued and self._has_sizes_of(spare)) else Replacement(spare)
+
+    def _has_sizes_of(self, manifest: Manifest) -> bool:
+        """Whether all its files are there, and none is shorter than it says."""
+        files = manifest.files()
+        return _names_in(manifest) <= set(self._files) and all(self._size(each) >= each.size for each in files)
+
+    def _size(self, entry: ManifestEntry) -> int:
+        return self._disk.size(self._path(entry.name))
 
     def _current_spare(self) -> Manifest | None:
         try:
@@ -112,6 +121,10 @@ class LogFolder:
         except (FormatError, FileNotFoundError):
             return None
         if not spare.increments or spare.increments[-1].name not in self._files or self.later_writes(spare):
+            return None
+        # Each segment has a name of its own, so a spare without any of these belongs to another copy of the folder.
+        segments = {name for name in self._files if name.endswith(SEGMENT_SUFFIX)}
+        if segments and spare.segments and segments.isdisjoint(_names_in(spare)):
             return None
         return None if is_superseded(spare, self._prefix, self._files) else spare
 

@@ -163,6 +163,31 @@ def test_a_backup_that_is_copied_over_newer_files_is_loaded(folder, tmp_path):
 
 
 @pytest.mark.medium
+def test_a_backup_is_loaded_although_the_spare_of_an_interrupted_checkpoint_names_its_files(folder, tmp_path):
+    server = folder.filled(5)
+    backup, digest = files_in(log := folder.path / "appendonlydir"), server.digest()
+    server.order("INCR n")
+    server.persistence.rewriter.begin()
+    server.persistence.rewriter.settle()
+    server.order("INCR n")
+    del backup[SPARE]
+    Moment(files_in(log), 2).write(copy := tmp_path / "copy", backup)
+    assert loaded(copy) == (digest, 0, ["unlisted_writes"])
+
+
+@pytest.mark.medium
+def test_the_spare_of_another_folder_is_not_used(folder, tmp_path):
+    (tmp_path / "other").mkdir()
+    digest, other = folder.filled(5).digest(), Folder(tmp_path / "other")
+    other.filled(6)
+    spare = files_in(other.path / "appendonlydir")[SPARE]
+    other.kill()
+    moment = Moment(files_in(folder.path / "appendonlydir"), 0)
+    assert repair(moment.write(copy := tmp_path / "copy", {MANIFEST: None, SPARE: spare}), "--force")[0] == 0
+    assert loaded(copy)[0] == digest
+
+
+@pytest.mark.medium
 def test_a_start_makes_the_spare_that_an_earlier_release_has_not_written(interrupted, tmp_path):
     moment, _ = interrupted
     manifest = Path(moment.write(copy := tmp_path / "copy", {SPARE: None}))
