@@ -235,6 +235,7 @@ class MiniRedisService(OrderedService):
         if not self.ports.is_open:
             self.privilegedStartService()
         self.config.report_without_effect(self._log_without_effect)
+        self.engine.platform.process_id = os.getpid()  # twistd may have forked a daemon
         self.log("notice", "Server initialized")
         self.engine.memory.at_start = self.engine.platform.rss_bytes()
         if self.tunes_collector:

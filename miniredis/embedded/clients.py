@@ -44,6 +44,9 @@ OF_CLIENT: Final = ("single_connection_client",)
 OF_BOTH: Final = ("event_dispatcher", "credential_provider")
 #: Options that mean nothing for a Unix socket.
 OF_TCP: Final = ("socket_keepalive", "socket_keepalive_options", "socket_type")
+#: The socket of each `UnixConnection` by the id() of that, until it disconnects, at the latest in its destructor.
+#: Otherwise the garbage collector could close the socket first, whatever its descriptor means by then.
+_connected: Final[dict[int, tuple[Any, Descriptor]]] = {}
 
 
 class TcpConnection(QuickSocketConnection, connection.Connection):
@@ -75,19 +78,17 @@ class UnixConnection(QuickSocketConnection, connection.UnixDomainSocketConnectio
 
     host = "localhost"
     port = 0
-    _descriptor: Descriptor | None = None
 
     def _connect(self) -> Any:
         sock = super()._connect()  # type: ignore[no-untyped-call]
         with suppress(TypeError, AttributeError):  # a test's stand-in for a socket
-            self._descriptor = Descriptor.of_socket(sock)
+            _connected[id(self)] = sock, Descriptor.of_socket(sock)
         return sock
 
     def disconnect(self, *args: Any, **kwargs: Any) -> None:
         """Leave the descriptor alone if a daemon has closed it: the number may belong to another file by now."""
-        sock, descriptor, self._descriptor = self._sock, self._descriptor, None
-        if sock is not None and descriptor is not None and not descriptor.is_open():
-            sock.detach()
+        if (found := _connected.pop(id(self), None)) is not None and not found[1].is_open():
+            found[0].detach()
         super().disconnect(*args, **kwargs)  # type: ignore[no-untyped-call]
 
 

@@ -69,8 +69,8 @@ class KeptSocket(unpatched.socket.socket):
         self.close()
 
 
-def give_up_addresses(addresses: Container[object]) -> None:
-    """In a child that was just forked, close the listening and the accepted sockets of these TCP addresses.
+def give_up_sockets(addresses: Container[object], descriptors: Container[int]) -> None:
+    """In a child that was just forked, close the sockets that have these local addresses or these descriptors.
 
     Their numbers stay taken, by the null device, since the objects that own them will close them.
     """
@@ -82,19 +82,19 @@ def give_up_addresses(addresses: Container[object]) -> None:
             numbers = [int(name) for name in calls.listdir("/dev/fd")]
             null = calls.open("/dev/null", calls.O_RDWR)
             for number in numbers:
-                if _tcp_address_of(number) in addresses:
+                if (address := _address_of(number)) is not None and (address in addresses or number in descriptors):
                     calls.dup2(null, number, inheritable=False)
             calls.close(null)
     finally:
         sockets.setdefaulttimeout(timeout)
 
 
-def _tcp_address_of(number: int) -> object:
-    """The local address of a descriptor; None if it is no TCP socket of IPv4."""
+def _address_of(number: int) -> object:
+    """The local address of a descriptor; None if it is no stream socket."""
     with suppress(OSError):
         sock = unpatched.socket.socket(fileno=number)
         try:
-            if sock.family == socket.AF_INET and sock.type == socket.SOCK_STREAM:
+            if sock.type == socket.SOCK_STREAM:
                 return sock.getsockname()
         finally:
             sock.detach()

@@ -18,7 +18,7 @@ from miniredis.app.service import MiniRedisService
 from miniredis.config.config import Config
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.operating_system import after_fork_in_child
-from miniredis.operating_system.descriptors import give_up_addresses
+from miniredis.operating_system.descriptors import give_up_sockets
 from miniredis.scripting.runner import ScriptRunner
 from miniredis.server.listener import bind_tcp
 from miniredis.testing.background import background, is_in_background
@@ -190,6 +190,10 @@ class ThreadStage(ReactorStage):
     def is_serving(self) -> bool:
         return self._service is not None and bool(self._service.running)
 
+    def watched_descriptors(self) -> set[int]:
+        """Those of the shared reactor, such as the links of replicas and of a cluster's bus."""
+        return {each.fileno() for each in self._background.reactor.getReaders()}
+
     def _limit_scripts(self) -> None:
         """Kill a script that keeps the stop waiting: it would block the thread for all later servers too."""
         if (runner := self.engine.parts.find(ScriptRunner)) is None:
@@ -221,10 +225,12 @@ class ThreadStage(ReactorStage):
 
 def _leave_sockets_to_parent() -> None:
     """The thread does not exist in a forked child, whose copies would keep each connection open after its end."""
-    addresses = {(HOST, stage.config.int("port")) for stage in _in_thread if stage.is_serving()}
+    serving = [stage for stage in _in_thread if stage.is_serving()]
     _in_thread.clear()
-    if addresses:
-        give_up_addresses(addresses)
+    if serving:
+        addresses = [(HOST, stage.config.int("port")) for stage in serving]
+        paths = filter(None, [stage.config.string("unixsocket") for stage in serving])
+        give_up_sockets([*addresses, *paths], serving[0].watched_descriptors())
 
 
 after_fork_in_child(_leave_sockets_to_parent)

@@ -162,9 +162,15 @@ os.closerange(3, 1024)
 files = [open(f"file{number}", "w") for number in range(40)]
 with miniredis.open("data", maxmemory="100mb") as db:
     assert db.client().set("stored", 1)
+for number in range(len(clients)):
+    clients[number].cycle = [clients[number]]
 old[0].close()
 old[1].close()
+sockets = [each._sock for client in clients for each in client.connection_pool._available_connections]
 del old, clients
+sockets.append(cycle := [gc.get_referrers(*sockets)])
+gc.collect()  # this moves the connections behind their sockets, so the next collection finalizes the sockets first
+del sockets, cycle
 gc.collect()
 for file in files:
     file.write(file.name)  # it is flushed at the exit

@@ -138,6 +138,13 @@ address = server.host, server.port
 client = socket.create_connection(address, 10)
 client.sendall(b"PING\r\n")
 client.recv(7)
+local = socket.socket(socket.AF_UNIX)
+replica = MiniRedis(replicaof=address, unixsocket=os.path.abspath("s")).start()
+local.connect("s")
+local.settimeout(10)
+local.sendall(b"PING\r\n")
+local.recv(7)
+assert (writer := server.client()).set("k", 1) and writer.wait(1, 20_000) == 1
 parent, child = socket.socketpair()
 socket.setdefaulttimeout(30)
 if not os.fork():
@@ -146,6 +153,9 @@ if not os.fork():
     child.recv(1)
     os._exit(0)
 assert parent.recv(1) == b"1"
+replica.stop()
+assert local.recv(1) == b""
+assert any(not server.client().info()["connected_slaves"] for _ in range(2000))
 server.stop()
 assert client.recv(1) == b"" and socket.socket().connect_ex(address)
 """

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import signal
 import socket
@@ -70,6 +71,19 @@ def test_the_banner_and_the_familiar_lines(start: Start) -> None:
 def test_twistd_knows_the_word_from_anywhere(tmp_path: Path) -> None:
     done = subprocess.run([program("twistd"), "--help"], capture_output=True, text=True, cwd=tmp_path, timeout=60)
     assert re.search(r"^\s+miniredis\s", done.stdout, re.MULTILINE), done.stdout
+
+
+def test_a_daemon_of_twistd_reports_its_own_process_id(tmp_path: Path) -> None:
+    port, pidfile = free_port(), tmp_path / "twistd.pid"
+    words = [program("twistd"), "miniredis", "--port", str(port), "--bind", "127.0.0.1", "--save", ""]
+    subprocess.run(words, check=True, capture_output=True, cwd=tmp_path, timeout=60)
+    pid = int(pidfile.read_text())
+    try:
+        with socket.create_connection(("127.0.0.1", port), 20) as client:
+            client.sendall(b"INFO server\r\nQUIT\r\n")
+            assert b"process_id:%d\r\n" % pid in client.makefile("rb").read()
+    finally:
+        os.kill(pid, signal.SIGKILL)
 
 
 def test_twistd_takes_the_words_of_redis_server(start: Start) -> None:
