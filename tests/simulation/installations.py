@@ -8,6 +8,8 @@ from miniredis.datatypes.paging.queues import Queue
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.keyspace.slots import LEAVING, OURS, SLOTS, key_slot
 from miniredis.persistence.checkpoints import checkpoints
+from miniredis.modules.search.ft.coordinator.convergence import Convergence
+from miniredis.modules.search.ft.coordinator.versions import INDEX
 from simulation import directives, resharding, templates
 from simulation.checker import InjectedError
 from simulation.contents import DEFINITIONS, state_at
@@ -167,7 +169,8 @@ class Site:
 
     def definitions_differ(self) -> bool:
         found = [state_at(each.engine, DEFINITIONS) for each in self.machines if each.is_ready]
-        return len({frozenset(fact for fact in state if fact[2][0][0] != b"FUNCTION") for state in found}) > 1
+        facts = {frozenset(fact for fact in state if fact[2][0][0] != b"FUNCTION") for state in found}
+        return len(facts) > 1 or len({_versions_of_indexes(each.engine) for each in self.machines if each.is_ready}) > 1
 
     def disagreed_since(self, since_s: float) -> bool:
         """Whether the nodes had different indexes then, or may have got them by a change or a flush."""
@@ -424,3 +427,10 @@ class ClusterSite(Site):
             if len(self.owners_of(slot)) != 1:
                 return f"the slot {slot} has {len(self.owners_of(slot))} owners"
         return "" if len(views) == 1 else f"the nodes disagree: {views}"
+
+
+def _versions_of_indexes(engine) -> frozenset:
+    """An index that was created anew differs from the earlier one, even if their definitions are equal."""
+    if (convergence := engine.parts.find(Convergence)) is None:
+        return frozenset()
+    return frozenset((name, convergence.versions.of(INDEX + name)) for name in convergence.catalog.entries)
