@@ -27,6 +27,7 @@ from miniredis.transfer.indexes import Field, Index, dotted, indexes_at, read_in
 from miniredis.transfer.keys import (
     REMEDY,
     as_record,
+    changed_id,
     contradiction,
     highest_number,
     id_columns,
@@ -428,8 +429,9 @@ class Import:
     def _refuse_other_keys(self, database: Database) -> None:
         """The stored keys may come from another column of the file, which then must agree with the new ones."""
         own, stored = self._key_column, key_columns(database, self._prefix)
-        others = set() if own in stored else stored & set(self._source.names)
-        for column in sorted(others) if own else id_columns(others):  # the numbers of rows may also be their ranks
+        others = set() if own in stored else stored
+        is_guessed = own is not None and self._options.key is None
+        for column in sorted(others) if is_guessed else id_columns(others):  # a rank may equal the key by chance
             numbers = map(str, count(1))
             for (_, records), ids in self._source.batches(Findings(), self._shaper.is_json, own):
                 for record, name in zip(records, ids if own else numbers, strict=False):
@@ -437,8 +439,16 @@ class Import:
                         raise TransferError(
                             f"--update: the stored keys come from {shown(column)}, but the row with {shown(other)} in"
                             f" it would change {shown(self._prefix + name.encode('utf-8', 'replace'))}, so nothing was"
-                            f" changed.  Give --key {shlex.quote(column)}"
+                            f" changed.  Give --key {shlex.quote(column)}, or name the right column with --key"
                         )
+        if own is not None and is_guessed and (columns := [c for c in id_columns(self._source.names) if c != own]):
+            for (_, records), ids in self._source.batches(Findings(), self._shaper.is_json, own):
+                keys = [self._prefix + name.encode("utf-8", "surrogatepass") for name in ids]
+                if found := changed_id(database, keys, records, own, columns):
+                    raise TransferError(
+                        f"--update: {found}, so nothing was changed.  If the keys do come from {shown(own)}, give --key"
+                        f" {shlex.quote(own)}"
+                    )
 
     def _unique_id_column(self) -> str | None:
         """A column with a gap or a repetition is passed over, unless the keys would be taken for its values."""
@@ -655,7 +665,7 @@ class Import:
                 if self._key_column is None:
                     ids = [*map(str, range(self._next_number, self._next_number + len(lines)))]
                     self._next_number += len(lines)
-                if self._options.update and shaper.is_json and isinstance(self._source, TableSource):
+                if shaper.is_json and isinstance(self._source, TableSource):
                     records = self._patches(self._source, ids, records)
                 writes: list[Write] = []
                 for line, name, given in zip(lines, ids, records, strict=True):
@@ -678,8 +688,11 @@ class Import:
                 bar.update(len(lines))
 
     def _patches(self, table: TableSource, ids: list[str], rows: list[Record]) -> list[Record]:
+        patcher = Patcher(self._existing, table.names if self._options.all_text else self._types, self._options.decimal)
+        if not self._options.update:
+            patcher.make_lists(rows, table.cells)
+            return rows
         keys = [self._prefix + name[self._repeated_prefix :].encode("utf-8", "surrogatepass") for name in ids]
-        patcher = Patcher(self._existing, table.names if self._options.all_text else self._types)
         return [
             patcher.patch(row, {name: column[at] for name, column in table.cells.items()}, stored)
             for at, (row, stored) in enumerate(zip(rows, stored_documents(self._database, keys), strict=True))

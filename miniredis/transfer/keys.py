@@ -129,20 +129,40 @@ def contradiction(database: Database, prefix: bytes, column: str, ids: Iterable[
 
 
 def key_columns(database: Database, prefix: bytes) -> set[str]:
-    """The columns that end the key of each of the first stored records.
+    """The columns, also nested ones, that end the key of each of the first stored records that has them.
 
     With few records a count may do that by chance, so then only names such as `id` are taken.
     """
+    found = set()
     with suppress(TransferError):  # an update needs no right to SCAN
         keys = [*islice(database.keys(prefix), BATCH_RECORDS)]
-        found = [
-            {name for name, value in record.items() if str(value) == key[len(prefix) :].decode("utf-8", "replace")}
-            for key, record in zip(keys, stored_records(database, keys), strict=True)
-            if record
-        ]
-        common = set.intersection(*found) if found else set()
-        return common if len(found) >= PROVING_RECORDS else set(id_columns(common))
-    return set()
+        ends = [key[len(prefix) :].decode("utf-8", "replace") for key in keys]
+        records = stored_records(database, keys)
+        for name in {name for record, end in zip(records, ends, strict=True) for name in _names_of(end, record)}:
+            others = [other_id(record, name, end) for record, end in zip(records, ends, strict=True)]
+            if not any(others) and others.count("") >= (1 if id_columns([name]) else PROVING_RECORDS):
+                found.add(name)
+    return found
+
+
+def _names_of(text: str, record: Record) -> Iterator[str]:
+    """The names of the members with this value."""
+    for name, value in record.items():
+        if isinstance(value, dict):
+            yield from (f"{name}.{inner}" for inner in _names_of(text, value))
+        elif str(value) == text:
+            yield name
+
+
+def changed_id(database: Database, keys: list[bytes], rows: list[Record], own: str, columns: list[str]) -> str:
+    """Words for a row that would change one of these ID columns in a record that lacks the column of the keys."""
+    for key, row, stored in zip(keys, rows, stored_records(database, keys), strict=True):
+        for column in columns if other_id(stored, own) is None else []:
+            if (given := other_id(row, column)) and (other := other_id(stored, column, given)):
+                return (
+                    f"{shown(key)} has no {shown(own)}, and has {shown(other)} in {shown(column)}, not {shown(given)}"
+                )
+    return ""
 
 
 def is_among(stored: Record, records: list[Record]) -> bool:

@@ -27,7 +27,8 @@ def stored_documents(database: Database | None, keys: list[bytes]) -> list[Recor
 class Patcher:
     """`fields` are those of the indexes.  The columns in `fixed` have their types from an option."""
 
-    def __init__(self, fields: Sequence[Field], fixed: Collection[str]) -> None:
+    def __init__(self, fields: Sequence[Field], fixed: Collection[str], decimal_mark: str | None) -> None:
+        self._has_decimal_comma = decimal_mark == "comma"
         self._fixed = fixed
         self._fields: dict[str, Field] = {}
         for each in fields:
@@ -45,17 +46,27 @@ class Patcher:
             # An option gives the type of the elements, where an index reads those.
             is_indexed_list = field is not None and field.place[-1] is None and isinstance(value, str)
             may_change = cells[name] and (is_indexed_list or name not in self._fixed)
+            cell, old = str(cells[name]), holder.get(member)
+            if self._has_decimal_comma and isinstance(value, Number) and not isinstance(old, str):
+                cell = str(value)  # its comma separates no elements
             if member not in holder:
                 path = self._indexed_path(name, stored) or path
+            if old is None:
                 if field and field.place == (*path, None) and may_change:
-                    value = _like([Number(0)] if field.type == "NUMERIC" else [], value, str(cells[name]))
+                    value = _like([Number(0)] if field.type == "NUMERIC" else [], value, cell)
             elif may_change:
-                typed = _like(holder[member], value, str(cells[name]))
+                typed = _like(old, value, cell)
                 if typed is not value and not (field and field.flaw(_nested(path, typed), is_json=True)):
                     value = typed
             if (value is not None or member in holder) and not _put(patch, path, value):
                 patch[name] = value
         return patch
+
+    def make_lists(self, rows: list[Record], cells: Mapping[str, Sequence[str]]) -> None:
+        """For rows that become whole documents: an index that reads the elements of a member finds no single value."""
+        for name in [name for name, field in self._fields.items() if field.place == (name, None) and name in cells]:
+            for row, cell in zip(rows, cells[name], strict=True):
+                row.update(self.patch(row, {name: cell}, {}))
 
     def _indexed_path(self, name: str, stored: Record) -> Path:
         """Where an index reads a member that the document lacks; empty if another value is in the way."""

@@ -105,16 +105,26 @@ class SameIndex:
         if self._has_language and self._indexes[0].language == "english":
             lines.append("An import would guess another language: import the file with --index --language english.")
         for index in self._indexes:
-            if difference := self._difference(index):
+            if (difference := self._difference(index)) and (nested := self._flattened(index)):
+                lines.append(f"A table cannot keep the nesting of {shown(nested)} for the index: export to JSON Lines.")
+            elif difference:
                 command = " ".join(shlex.quote(word) if word.isprintable() else shown(word) for word in index.creation)
                 lines.append(f"An import cannot derive {difference}.  Create the index before it: {command}")
         return lines
+
+    def _flattened(self, index: Index) -> str:
+        """A nested member that the index reads, and that an import stores under one name with dots; else empty."""
+        flat = {each.place[0] for each in self._derived}
+        names = (dotted(each.place) for each in index.fields if len([*filter(None, each.place)]) > 1)
+        return next((name for name in names if index.is_json and name in flat), "")
 
     def _difference(self, index: Index) -> str:
         """The first thing that a query may notice; empty if there is none."""
         derived = {each.name: each for each in self._derived}
         if index.is_json != self._is_json or index.options:
             return index.options[0] if index.options else "an index for this kind of records"
+        if not index.covers(self._prefix.encode("utf-8", "surrogateescape")):
+            return "that the index has only a part of the keys"
         if index.has_other_paths:
             return "the paths of the index"
         for wanted in index.fields:

@@ -38,6 +38,51 @@ def test_an_update_stops_if_the_keys_are_from_another_column(desk, stored, keyed
     assert desk.load(update, "--update", "--key", stored) == 0 and desk.hashes()["shop:3"]["price"] == "31"
 
 
+def test_another_record_under_the_prefix_does_not_hide_the_column_of_the_keys(desk):
+    desk.load("sku,price\n1,10\n2,20\n3,30\n")
+    desk.client.hset("shop:meta", "updated", "today")
+    assert desk.load("id,SKU,price\n1,3,31\n", "--update") == 2 and "Give --key sku" in desk.output
+
+
+def test_a_nested_column_of_the_keys_is_noticed(desk):
+    desk.load("".join(f'{{"p": {{"code": {number}}}}}\n' for number in (1, 2, 3)), "--key", "p.code", name="shop.jsonl")
+    assert desk.load('{"id": 1, "p": {"code": 3}}', "--update", name="shop.jsonl") == 2 and "p.code" in desk.output
+
+
+def test_an_id_that_no_record_has_changes_no_other_id_unless_it_is_named(desk):
+    desk.load("sku,price\nA,10\nB,20\n", "--row-keys")
+    update = "id,sku,price\n1,B,21\n"
+    assert desk.load(update, "--update") == 2 and "give --key id" in desk.output
+    assert desk.load(update, "--update", "--key", "id") == 0
+
+
+def test_a_rank_that_equals_the_key_does_not_stop_an_update_by_a_named_column(desk):
+    for number in (1, 2, 3):
+        desk.client.hset(f"shop:{number}", "rank", number)
+    assert desk.load("id,rank\n1,2\n2,1\n", "--update", "--key", "id") == 0 and desk.hashes()["shop:1"]["rank"] == "2"
+
+
+@pytest.mark.parametrize("option", ["--update", "--replace"])
+def test_a_cell_becomes_the_list_that_the_index_reads(desk, option):
+    desk.load('{"id": 1, "tags": ["a"], "prices": [9.5]}\n{"id": 2, "tags": null}\n', "--index", name="shop.jsonl")
+    assert desk.load('id,tags,prices\n1,x,"19,90"\n2,x,\n', option, "--decimal", "comma") == 0
+    assert desk.found("@tags:{x}") == ["shop:1", "shop:2"] and desk.documents()["shop:1"]["prices"] == [19.9]
+
+
+@pytest.mark.parametrize(
+    ("index", "advice"),
+    [("shop: SCHEMA $.address.city AS city TAG", "JSON Lines.\n"), ("shop:1 SCHEMA $.id AS id NUMERIC", "only a part")],
+)
+def test_an_export_says_what_a_table_cannot_give_the_index(desk, index, advice):
+    desk.client.execute_command(f"FT.CREATE shop ON JSON PREFIX 1 {index}")
+    for number in (1, 2):
+        desk.client.execute_command(
+            "JSON.SET", f"shop:{number}", "$", json.dumps({"id": number, "address": {"city": "Rome"}})
+        )
+    desk.export("shop.csv")
+    assert advice in desk.output
+
+
 def test_an_indexed_list_stays_a_list_with_a_type(desk):
     desk.load('{"id":1,"tags":["a","b"]}\n', "--index")
     assert desk.load('id,tags\n1,"x,y"\n', "--update", "--as", "json", "--type", "tags=tag") == 0
@@ -94,7 +139,7 @@ def test_a_list_stays_a_list(desk):
     records = [{"id": 1, "tags": ["new", "red"], "sizes": [1]}, {"id": 2, "tags": ["a, b"], "sizes": []}, {"id": 3}]
     desk.load(json.dumps(records), "--index", name="shop.json")
     assert (
-        desk.load('id,tags,sizes\n1,"sale, old",4\n2,"c, d",\n3,sale,"5,6"\n4,7,\n', "--update", "--decimal", "comma")
+        desk.load('id,tags,sizes\n1,"sale, old",4\n2,"c, d",\n3,sale,"5, 6"\n4,7,\n', "--update", "--decimal", "comma")
         == 0
     )
     found = [(each.get("tags"), each.get("sizes")) for _, each in sorted(desk.documents().items())]
