@@ -158,6 +158,8 @@ class Checkpoints:
         #: the waste bounded.
         self._merges_until = 0
         self._written_before = 0
+        #: What blocking spills have written since the last checkpoint began.  It earns merges their priority too.
+        self._spilled_bytes = 0
         #: Set from a blocking spill until no operation runs and the manifest lists all segments.
         self._has_spilled = False
         #: Whether an operation was running at the last `review`.
@@ -350,7 +352,7 @@ class Checkpoints:
 
     def begin(self) -> CheckpointWriter:
         """Write the keys as they are now."""
-        self._written_before = self.segments.written_bytes
+        self._written_before, self._spilled_bytes = self.segments.written_bytes - self._spilled_bytes, 0
         if policy.is_amplifying(self.room.figures):
             cause = "Checkpoints for maxdisk write large values whole for small changes, and writers wait for that"
             self._engine.problems.enter(REWRITTEN_VALUES, "", cause)
@@ -415,7 +417,7 @@ class Checkpoints:
             return
         self._finish_writing()
         self._has_spilled = True
-        form = self._form(keyspace)
+        form, before = self._form(keyspace), self.segments.written_bytes
         view = KeyspaceView(form, lambda: False, 0)
 
         def steps() -> Iterator[object]:
@@ -425,6 +427,7 @@ class Checkpoints:
 
         def ended(problem: Exception | None) -> None:
             view.close()
+            self._spilled_bytes += self.segments.written_bytes - before
             self.note_spilled(problem)
 
         in_thread = self._snapshots.writers.in_thread

@@ -369,7 +369,9 @@ def _are_patches_far_behind(now: Figures) -> bool:
 
 
 def _are_merges_needed(now: Figures) -> bool:
-    return now.upkeep.are_merges_behind and now.upkeep.segments > 2 * now.upkeep.data
+    """The pages that a spill has replaced are not dead until it is committed, so this counts all but the data."""
+    upkeep = now.upkeep
+    return upkeep.are_merges_behind and upkeep.segments - upkeep.data - upkeep.patches > allowed_waste(now)
 
 
 def wait(now: Figures) -> Wait:

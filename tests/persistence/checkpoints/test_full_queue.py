@@ -642,6 +642,22 @@ def test_scripts_that_spill_during_each_checkpoint_leave_merges_their_turn(begin
     assert 3 * MB < max(sizes) < 16 * MB
 
 
+def test_the_waste_of_scripts_that_spill_stays_near_its_bound(begin):
+    client = (server := begin(**PLAIN)).client()
+    for number in range(160):
+        send(server, client, [[b"SET", b"%d" % number, b"x" * 50_000]])
+    server.checkpoint()
+    script = b"for i = 1, 20 do redis.call('SETRANGE', (i + 20 * ARGV[1]) % 160, 0, ARGV[1]) end"
+    server.keeps_threads, random, calls, wastes = True, Random(1), 0, []
+    while calls < 24:
+        if client.session.waiting is None:
+            client.call(b"EVAL", script, b"0", b"%d" % (calls := calls + 1))
+        server.poll()
+        server.step(random)
+        wastes.append(figure(server, "disk_waste_bytes"))
+    assert 2 * MB < max(wastes) < 0.45 * 8 * MB + 2.5 * MB
+
+
 @pytest.mark.only_compiled
 def test_a_stream_whose_record_is_larger_than_its_memory_keeps_its_size_when_it_changes(begin):
     client = (server := begin(maxdisk="400kb", **PLAIN | {"hot_memory": "0"})).client()

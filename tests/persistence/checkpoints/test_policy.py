@@ -19,6 +19,7 @@ UPKEEP = {each.name: each.default for each in fields(Upkeep)}
 IDLE = dict.fromkeys(SIZES, 0) | dict.fromkeys(FLAGS, False) | {"free": 1 << 20, "min_log": 64, "segment_size": 4}
 #: 100 MB of data without waste.
 DATA = {"on_disk": 100, "data": 100, "segments": 100}
+SPILLED = {"hot_memory": 40, "are_merges_behind": True, "has_uncommitted": True}
 
 
 def figures(**megabytes):
@@ -93,7 +94,8 @@ def test_values_leave_memory_before_keys_are_evicted(given, warm, excess):
         ({"maxdisk": 104, "doubt": 11}, Wait.PATCHES, True),
         ({"maxdisk": 104, "doubt": 11, "may_evict": True}, Wait.NOTHING, False),
         ({"maxdisk": 99, "doubt": 2, "is_idle": True}, Wait.NOTHING, True),
-        ({"hot_memory": 40, "segments": 201, "are_merges_behind": True, "has_uncommitted": True}, Wait.MERGES, True),
+        (SPILLED | {"segments": 145, "dead": 45}, Wait.NOTHING, True),
+        (SPILLED | {"segments": 146, "dead": 46}, Wait.MERGES, True),
     ],
 )
 def test_when_a_checkpoint_is_due_and_writers_wait(given, wait, is_due):
