@@ -75,9 +75,6 @@ class EngineEnvironment(Environment):
         self._was_synced = False
         #: When this replica was last in step with any primary; -1: not since it became a replica.
         self._in_step_ms = -1
-        #: The shard that this replica has last left, and the history and offset of the data that it had from there.
-        self._left_shard_id = b""
-        self._left_data = (b"", -1)
         #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self._dropping: list[int] = []
@@ -276,15 +273,8 @@ class EngineEnvironment(Environment):
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
     def change_shard(self, shard_id: bytes) -> None:
-        """A replica that returns to its shard before it has got other data, as after a mistake, has that shard's."""
-        replication = self.engine.role.replication
-        if replication is None or self.view is None:
-            return
-        data = (self.history(), self.offset())
-        is_back = self._left_data == data and self._left_shard_id == shard_id
-        if self._left_data != data and self.view.myself.is_replica and not self.lacks_data():
-            self._left_shard_id, self._left_data = self.view.myself.shard_id, data
-        replication.change_shard(has_its_data=is_back)
+        if self.engine.role.replication is not None and self.view is not None:
+            self.engine.role.replication.change_shard(self.view.myself.shard_id, shard_id)
 
     def leave_shard(self) -> None:
         for name in list(self.notes.texts):

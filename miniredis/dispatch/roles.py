@@ -98,7 +98,7 @@ class Replication:
         """Forget the group of min-sync-replicas, before `promote` for a server that gives up its data."""
         raise NotImplementedError
 
-    def change_shard(self, *, has_its_data: bool) -> None:
+    def change_shard(self, old_id: bytes, new_id: bytes) -> None:
         """The data of the next primary may replace ours, even in a min-sync-replicas group."""
         raise NotImplementedError
 

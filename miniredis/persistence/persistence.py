@@ -250,8 +250,9 @@ class Persistence:
         config.assign("dir", os.fsencode(folder))
 
     def _data_replaced(self, functions: list[bytes]) -> None:
-        """Start a new log with its own base, because all data was replaced."""
+        """Start a new log with its own base, or else save: Redis has the snapshot of a full sync as its RDB file."""
         if self.log is None:
+            self.snapshots.is_scheduled = self.snapshots.is_scheduled or len(self.snapshots.save_points()) > 0
             return
         self._turn_off()
         try:

@@ -67,19 +67,18 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     good = [each for each, found in judged.items() if found is None]
     if not good and is_forced and primary.is_down and holder_of_data(primary) is None:
         good = [each for each, found in judged.items() if found is Objection.NO_DATA]
-    return min(good, key=lambda each: (_drawbacks(primary, each), worth(each)), default=None)
+    return min(good, key=_rank, default=None)
 
 
-def _drawbacks(primary: Instance, replica: Instance) -> tuple[bool, ...]:
-    """What makes a replica worse than any without it, the worst first.
+def _rank(replica: Instance) -> tuple[object, ...]:
+    """The lowest is the best.  Only signs of other data outweigh the priority and the offset, or writes would be lost.
 
-    If the origin of the data is unknown, a server that follows another or none may have other data.  A member of a
-    min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
+    A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
     """
-    follows = replica.reported_role == Role.REPLICA and primary.address.is_at(
-        replica.primary_host, replica.primary_port
-    )
-    return replica.is_new, not (follows or primary.origins), replica.is_impaired, not replica.sync.takes_part()
+    follows = replica.follows_primary()
+    doubts = replica.is_new, replica.has_other_origin(is_sure=follows), replica.differs, not replica.sync.takes_part()
+    priority, lag, *names = worth(replica)
+    return doubts, priority, lag, not follows, replica.is_over_limit, names
 
 
 def worth(replica: Instance) -> tuple[int, int, bool, bytes]:

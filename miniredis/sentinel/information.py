@@ -33,8 +33,9 @@ class Information:
         self.priority = 100
         self.offset = 0
         self.is_announced = True
-        #: Whether it says that it would evict or refuse writes as a primary, or that its data differs.
-        self.is_impaired = False
+        #: Whether it lists the problem `replica_over_limit`, and whether it lists `replica_differs`.
+        self.is_over_limit = False
+        self.differs = False
 
 
 def read_information(text: bytes) -> Information:
@@ -70,8 +71,9 @@ def read_information(text: bytes) -> Information:
             found.has_synced = value == b"1"
         elif name == b"replica_data_origin":
             found.origin = value[:40]
-        elif name.startswith(b"problem") and value.startswith((b"kind=replica_over_limit,", b"kind=replica_differs,")):
-            found.is_impaired = True
+        elif name.startswith(b"problem"):
+            found.is_over_limit |= value.startswith(b"kind=replica_over_limit,")
+            found.differs |= value.startswith(b"kind=replica_differs,")
         else:
             _read_sync(found.sync, name, value)
     found.lacks_data = record == b"0" if record else _seems_to_lack_data(found, text)

@@ -270,7 +270,7 @@ class Instance:
         #: Of a primary: the origins of the data that it has served, also before restarts and failovers.  Its replicas
         #: tell them too, so they are known even if the primary has ended before it was asked.
         self.origins: set[bytes] = set()
-        self.is_impaired = False
+        self.is_over_limit = self.differs = False
         self.primary_changed_ms: int = now_ms
         #: The server outside of the group from which this sentinel has last ordered it back, and when.
         self.recalled_from = ("", 0)
@@ -300,10 +300,25 @@ class Instance:
     def is_connected(self) -> bool:
         return not self.link.is_broken(self.kind)
 
-    def lacks_data(self) -> bool:
-        """Whether this replica has never had the data of its primary; it may have that of another server."""
+    def follows_primary(self) -> bool:
+        """Whether this server reports that it is a replica of the watched primary."""
+        is_replica, primary = self.reported_role == Role.REPLICA, self.primary
+        return is_replica and primary is not None and primary.address.is_at(self.primary_host, self.primary_port)
+
+    def has_other_origin(self, *, is_sure: bool) -> bool:
+        """Whether its data has none of the primary's origins.  That is not sure if an origin is empty, as of Redis."""
         origins = self.primary.origins if self.primary is not None else set()
-        return self.reports_no_data or (self.origin is not None and bool(origins) and self.origin not in origins)
+        if self.origin is None or not origins or self.origin in origins:
+            return False
+        return not is_sure or (self.origin != b"" and b"" not in origins)
+
+    def lacks_data(self) -> bool:
+        """Whether this replica has never had the data of its primary; it may have that of another server.
+
+        Another origin alone proves nothing: the primary may have restarted empty, and this may be the only copy.
+        """
+        is_stranger = self.is_new or not self.follows_primary()
+        return self.reports_no_data or (is_stranger and self.has_other_origin(is_sure=True))
 
     def is_alias_of(self, other: Instance) -> bool:
         """Whether the same primary answers at both addresses.  Servers of tests may share their run id."""

@@ -214,7 +214,7 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
             or instance.primary_link_down_ms
             or instance.lacks_data()
             or instance.is_new
-            or instance.is_impaired
+            or instance.is_over_limit
             # Or it must be reconfigured as soon as other sentinels confirm the new primary.
             or (instance.was_primary and instance.reported_role == Role.PRIMARY)
         )
@@ -347,7 +347,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         watched.origins.add(information.origin or b"")
     instance.origin = information.origin
     instance.reports_no_data = information.lacks_data or (instance.is_new and information.is_data_guessed)
-    instance.is_impaired = information.is_impaired
+    instance.is_over_limit, instance.differs = information.is_over_limit, information.differs
     if information.role == Role.REPLICA:
         _take_replication(instance, information, now_ms)
     instance.info_ms = now_ms

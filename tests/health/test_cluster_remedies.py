@@ -232,7 +232,7 @@ async def test_a_shard_is_missing_from_a_search(site):
 
 @ends_healthy
 async def test_a_search_fails_while_the_replica_of_a_forgotten_primary_has_the_only_copy(site):
-    node, dead, replica = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
+    node, dead, replica = await site.start_cluster(0, 1, cluster_require_full_coverage="no", appendonly="yes")
     await node.repeat(CREATE_INDEX)
     await dead.run("HSET a t word")
     await replica.repeat("DBSIZE", "1")
@@ -241,9 +241,15 @@ async def test_a_search_fails_while_the_replica_of_a_forgotten_primary_has_the_o
     await node.run(f"CLUSTER FORGET {name}")
     assert "have no owner" in str(await node.reply("FT.SEARCH i word"))
     await lists(node, "shard_not_answering", "CLUSTER FAILOVER TAKEOVER")
+    node.kill()  # it no longer knows whom it has forgotten
+    await node.boot()
+    await node.repeat("CLUSTER NODES", name)
+    await node.repeat("CLUSTER NODES", "master,fail")
+    assert "have no owner" in str(await node.reply("FT.SEARCH i word"))
     await replica.run("CLUSTER FAILOVER TAKEOVER")
     await node.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
-    await replica.reply(f"CLUSTER FORGET {name}")
+    for each in (node, replica):
+        await each.reply(f"CLUSTER FORGET {name}")
 
 
 @ends_healthy

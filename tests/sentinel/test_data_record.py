@@ -3,6 +3,7 @@
 import pytest
 
 from health.mistakes import start_pair
+from miniredis.dispatch.problems import ProblemKind
 from miniredis.sentinel.information import read_information
 
 LOG = {"appendonly": "yes", "appendfsync": "always"}
@@ -141,10 +142,11 @@ async def test_a_repeated_order_to_follow_does_not_keep_a_replica_from_its_elect
 
 @pytest.mark.medium
 async def test_a_replica_that_was_sent_to_another_shard_and_back_keeps_its_record(site):
-    own, other, _, replica = await site.start_cluster(1, 0, 0, cluster_replica_validity_factor=10)
+    own, other, _, replica = await site.start_cluster(1, 0, 0, cluster_replica_validity_factor=0)
     name = own.node_id()
     await other.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 100")
     await replica.run(f"CLUSTER REPLICATE {other.node_id()}")
+    await restart(replica, "SAVE")
     assert replica.figure("replica_has_data") == "0"
     own.kill()
     await replica.run(f"CLUSTER REPLICATE {name}")
@@ -174,7 +176,7 @@ async def test_an_emptied_server_is_passed_over_although_it_has_a_replica(site):
 
 
 async def test_a_sentinel_that_knows_no_origin_prefers_a_server_that_follows_the_primary(site):
-    primary, emptied = await start_pair(site, replica_priority=1)
+    primary, emptied = await start_pair(site)
     await primary.run("SET k v")
     full = await site.start_replica(primary, **LOG)
     sentinel = await site.start_sentinel(primary)
@@ -184,6 +186,7 @@ async def test_a_sentinel_that_knows_no_origin_prefers_a_server_that_follows_the
     await restart(emptied, replicaof="10.0.0.9 6379")
     history = emptied.service.replication.replication.history
     history.note_data(has_data=True)  # of another server
+    emptied.engine.run_id = b"0" * 40  # Redis would choose it for that
     await sentinel.boot()
     await full.shows(20, role="master")
 
@@ -259,6 +262,38 @@ def test_keys_count_only_for_a_server_without_a_record(lines, lacks_data):
     assert read_information(lines.replace(" ", "\r\n").encode()).lacks_data == lacks_data
 
 
-@pytest.mark.parametrize(("kind", "is_impaired"), [("replica_differs", True), ("replica_mismatch", False)])
-def test_a_replica_that_knows_its_data_to_differ_is_the_last_choice(kind, is_impaired):
-    assert read_information(f"problem0:kind={kind},subject=".encode()).is_impaired == is_impaired
+@pytest.mark.parametrize(("kind", "is_promoted"), [("replica_differs", False), ("replica_over_limit", True)])
+async def test_only_wrong_data_outweighs_a_higher_offset(site, kind, is_promoted):
+    primary, ahead = await start_pair(site)
+    behind = await site.start_replica(primary)
+    await site.start_sentinel(primary)
+    with site.cut(primary, behind):
+        await primary.run("SET k v", "WAIT 1 0")
+        ahead.engine.problems.enter(ProblemKind(kind, "Wait."), "test", "It is set by the test")
+        primary.kill()
+        await (ahead if is_promoted else behind).shows(20, role="master")
+
+
+@pytest.mark.parametrize("origin", [b"", b"earlier"])
+async def test_the_only_copy_counts_although_the_sentinel_has_never_seen_its_origin(site, origin):
+    primary, replica = await start_pair(site, **LOG)
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    replica.service.replication.replication.history.origin = origin
+    await site.sleep(0.3)
+    replica.kill()
+    await restart(sentinel)
+    await site.sleep(1)
+    primary.kill()
+    await replica.boot()
+    await replica.shows(20, role="master")
+
+
+async def test_a_replica_with_save_points_saves_the_data_of_a_full_sync(site):
+    primary = await site.start()
+    await primary.run("SET k v")
+    replica = await site.start_replica(primary, save="3600 1")
+    await site.sleep(1)
+    primary.kill()
+    await restart(replica)
+    assert await replica.run("DBSIZE") == 1

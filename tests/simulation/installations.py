@@ -7,9 +7,9 @@ from miniredis.commands.declaration import READONLY
 from miniredis.datatypes.paging.queues import Queue
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.keyspace.slots import LEAVING, OURS, SLOTS, key_slot
-from miniredis.persistence.checkpoints import checkpoints
 from miniredis.modules.search.ft.coordinator.convergence import Convergence
 from miniredis.modules.search.ft.coordinator.versions import INDEX
+from miniredis.persistence.checkpoints import checkpoints
 from simulation import directives, resharding, templates
 from simulation.checker import InjectedError
 from simulation.contents import DEFINITIONS, state_at
