@@ -227,7 +227,7 @@ class MiniRedisService(OrderedService):
         self.hold_claims()
 
     def hold_claims(self) -> None:
-        """Not before the ports are ours: a second start that fails must not count as another user of the files."""
+        """Claim the files.  This follows the ports, so that a second start that fails does not count as their user."""
         for claim in self.claims:
             claim.hold()
 

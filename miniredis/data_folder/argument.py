@@ -48,19 +48,19 @@ class Kind(Enum):
 @dataclass(frozen=True)
 class Argument:
     kind: Kind
-    #: As it was typed, but without a password.
+    #: The argument as it was typed, but without a password.
     name: str
     url: str = ""
     #: The absolute path of a folder.
     path: str = ""
-    #: For a server that is a bare number, and for a missing folder that has the name of a host.
+    #: Whether it may mean a server or a folder: a bare number, or a missing folder that is named like a host.
     is_ambiguous: bool = False
     #: The server that is known to run in a FOREIGN folder, and where it listens.
     user: str = ""
     address: str = "HOST:PORT"
 
     def as_folder(self) -> Argument:
-        """For a number on which no server listens: release 0.8 made a folder of it."""
+        """The same argument as a new folder.  Release 0.8 made one of a number on which no server listens."""
         return Argument(Kind.NOTHING, self.name, self.url, os.path.realpath(self.name))
 
     def warn_of_port(self) -> None:
@@ -125,7 +125,7 @@ class Argument:
             raise ArgumentError(f"{self.name} has its newest data under other names. Give shell or backup {options}")
 
     def manifest(self) -> str:
-        """That of a data folder, or of the folder of a log; empty if there is none.  Raises `ArgumentError`."""
+        """The path of the manifest in a data folder or a log's folder; empty without one.  Raises `ArgumentError`."""
         files = self.files()
         if os.path.isfile(files.manifest) and not files.newer_names(chosen={"dbfilename": []}):
             return files.manifest
@@ -136,7 +136,7 @@ class Argument:
 
 
 def argument_of(given: str, directives: Directives | None = None) -> Argument:
-    """A folder that exists is always meant.  `directives` may name its files.  Raises `ArgumentError`, `OSError`."""
+    """Classify an argument; a folder that exists always wins.  Raises `ArgumentError` and `OSError`."""
     if not given:
         raise ArgumentError("the name of the database is empty")
     if url := _url_of(given):

@@ -124,7 +124,7 @@ class Folder:
             raise PermissionError(errno.EACCES, f"The folder belongs to another user (ID {owner}); {advice}")
 
     def _refuse_running_redis(self) -> None:
-        """It would replace our snapshot with its own, and we its.  A miniredis-server holds `lock_data` instead."""
+        """Raise if Redis runs in this folder, because each server would replace the other's snapshot."""
         if self._has_data() and (server := self.running_redis()):
             advice = f"Stop it first, or connect to {server.address}"
             raise OSError(errno.EBUSY, f"It is in use by {server.program} (PID {server.pid}). {advice}")
@@ -169,7 +169,7 @@ class Folder:
         return os.path.exists(self.file("users.lock"))
 
     def is_served(self) -> bool:
-        """As `has_server`, for a folder that may be another's: this creates no file.  Does not raise."""
+        """Whether a server of `open` runs here.  Unlike `has_server`, this creates no file.  Does not raise."""
         with suppress(OSError):
             return os.path.exists(self.file("server.lock")) and self.has_server()
         return self.may_be_served()  # the folder is read-only

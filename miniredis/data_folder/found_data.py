@@ -20,7 +20,7 @@ LISTING_S: Final = 0.05
 
 
 class DataFiles:
-    """`directives` name the files that a start would load.  All paths are absolute.  Methods raise `OSError`."""
+    """The files that a start with these `directives` would load.  Paths are absolute.  Methods raise `OSError`."""
 
     def __init__(self, folder: str, directives: Directives) -> None:
         self._folder = folder
@@ -31,14 +31,14 @@ class DataFiles:
         self.single_log = os.path.join(folder, self._names.prefix)
 
     def exist(self) -> bool:
-        """Under any name."""
+        """Whether the folder has data files, under any name."""
         return self.would_load() or bool(self.manifests() or self.snapshots())
 
     def would_load(self) -> bool:
         return any(map(os.path.exists, (self.snapshot, os.path.dirname(self.manifest), self.single_log)))
 
     def manifests(self, is_log_folder: bool = False) -> list[str]:
-        """Those of all logs, under any name."""
+        """The paths of the manifests of all logs, under any name."""
         if is_log_folder:
             return self._find("*" + names.MANIFEST)
         found = [path for path in self._find("*", "*" + names.MANIFEST) if path == self.manifest or _parts(path)]

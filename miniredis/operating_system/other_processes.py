@@ -110,7 +110,7 @@ def server_in(folder: str) -> Listener | None:
 
 
 def _program_of(pid: str, words: list[str]) -> str:
-    """Packages give Redis other names, such as redis6-server, but leave the names of its threads."""
+    """The name of the process if it is a server.  Packages rename Redis, as to redis6-server, but not its threads."""
     programs = [os.path.basename(word) for word in words]
     if named := next((each for each in programs if each in _SERVER_PROGRAMS), ""):
         return named
@@ -119,7 +119,7 @@ def _program_of(pid: str, words: list[str]) -> str:
 
 
 def _named_address(addresses: list[str], words: list[str]) -> str:
-    """The one whose port follows `--port`, or stands in the title that Redis gives its process; else the first."""
+    """The address whose port follows `--port`, or is in the title that Redis gives its process; else the first."""
     ports = [word.rpartition(":")[2] for before, word in pairwise(words) if before == "--port" or ":" in word]
     return next((each for each in addresses if each.rpartition(":")[2] in ports), addresses[0])
 
@@ -153,7 +153,7 @@ def _table(pid: str, name: str) -> list[list[str]]:
 
 
 def _host_of(digits: str) -> str:
-    """The kernel prints an address as words of 32 bits, in its own byte order."""
+    """The host for an address of /proc/net, which the kernel prints as words of 32 bits in its own byte order."""
     from ipaddress import ip_address  # seldom needed
 
     words = [int(digits[at : at + 8], 16).to_bytes(4, sys.byteorder) for at in range(0, len(digits), 8)]

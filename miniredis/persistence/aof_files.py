@@ -80,7 +80,7 @@ class AofFiles:
         return ""
 
     def _refuse_foreign_writer(self) -> None:
-        """Redis and Valkey take no lock."""
+        """Raise if another program writes the log.  Redis and Valkey take no lock, so only a lease shows them."""
         if self.lock is None:
             return
         if path := foreign_written(self.path(self.prefix()), self._single_file(), self.lock.path == self.lock_path()):
@@ -97,7 +97,7 @@ class AofFiles:
         return is_locked(self.lock_path()) or bool(foreign_written(self.path(self.prefix()), self._single_file()))
 
     def _single_file(self) -> str:
-        """Where Redis before version 7 has its log."""
+        """The path at which Redis before version 7 has its log."""
         return os.path.join(self.config.string("dir"), self.config.string("appendfilename"))
 
     def _of_other_logs(self, suffix: str) -> list[str]:

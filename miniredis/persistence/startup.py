@@ -145,7 +145,7 @@ class Startup:
         return True
 
     def _report_lost_log(self, chosen: list[LoadedFile]) -> None:
-        """The start goes on, because moving the directory away is the way to begin anew."""
+        """List a problem if the log is gone.  The start goes on, since moving it away is the way to begin anew."""
         if not any(file.is_log for file in chosen) and self.start_files.has_lost_log():
             result = f"only {chosen[0].path} is loaded, which may be older" if chosen else "the database is empty"
             cause = f"{self.files.folder()} had an append-only file, which is gone. So {result}"

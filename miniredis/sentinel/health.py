@@ -290,7 +290,7 @@ def _why_no_takeover(primary: Instance) -> str:
 
 
 def _explain(primary: Instance, replica: Instance, found: Objection) -> tuple[str, str]:
-    """The reason and the remedy."""
+    """Why no replica would be promoted, and the remedy."""
     see_there = "INFO problems on that replica has the cause."
     if found in (Objection.UNREACHABLE, Objection.UNKNOWN):
         failure = _link_failure(replica) or found

@@ -14,7 +14,7 @@ class Information:
         self.role: Role | None = None
         #: Of a primary: (host, port) of each replica.
         self.replicas: list[tuple[str, int]] = []
-        #: Those of them that wait for a snapshot, or receive one.
+        #: The replicas that wait for a snapshot, or receive one.
         self.syncing: set[tuple[str, int]] = set()
         self.has_nameless_replica = False
         #: The record of replication/history.py; and whether that rests only on the keys of files without one.
@@ -84,7 +84,7 @@ def read_information(text: bytes) -> Information:
 
 
 def _seems_to_lack_data(found: Information, text: bytes) -> bool:
-    """For Redis and Valkey, which keep no record: they have no keys, and have not replicated since their start."""
+    """Whether a Redis or Valkey has no keys and has not replicated since its start.  These keep no record."""
     if b":keys=" in text:
         return False
     if found.role == Role.PRIMARY:

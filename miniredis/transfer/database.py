@@ -213,7 +213,7 @@ class Database:
 
 @contextmanager
 def connect(database: str, only_reads: bool = False) -> Iterator[Database]:
-    """A folder is made or adopted, unless `only_reads`."""
+    """Connect to a server or a folder.  A folder is made or adopted, unless `only_reads`."""
     argument = argument_of(database)
     argument.warn_of_port()
     with ExitStack() as stack:

@@ -226,7 +226,7 @@ def _run(options: argparse.Namespace, connect: Connect) -> int:
         if given is None:
             work.guesses.write(options.schema)
             say(f"Wrote the guesses to {options.schema}.  Correct them there, and import with the same --schema.")
-        # Only now, so that a file that is refused neither makes nor adopts a folder.
+        # The folder is opened only now, so that a file that is refused neither makes nor adopts one.
         is_missing = is_new and not os.path.isdir(argument.path)
         if options.database == MEMORY:
             say(f"{MEMORY} is a temporary database, so nothing is kept.")

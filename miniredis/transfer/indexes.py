@@ -252,7 +252,7 @@ def _text(word: object) -> str:
 
 
 def _field_words(about: dict[str, str], flags: tuple[str, ...], is_sortable: bool) -> list[str]:
-    """`about` is from FT.INFO."""
+    """The words of FT.CREATE for one field, from what FT.INFO says `about` it."""
     words = [about["identifier"], *["AS", about["attribute"]] * (about["attribute"] != about["identifier"])]
     words.append(about["type"])
     if about["type"] == "VECTOR":

@@ -28,7 +28,7 @@ class Needs(NamedTuple):
 
 
 class SameIndex:
-    """Give it the fields of all hashes with `add`, then ask for the `needs` and the `notes` of a file."""
+    """Compares indexes with the one that an import would derive.  `add` all records, then ask for `needs`."""
 
     def __init__(self, indexes: list[Index], prefix: str) -> None:
         self._indexes, self._prefix = indexes, prefix
@@ -53,13 +53,13 @@ class SameIndex:
             self._used[name].update(each for each in self._separators[name] if each in joined)
 
     def add_cells(self, documents: Sequence[Record | None]) -> None:
-        """For JSON documents that become rows.  An import would take the cell of such a list for one text."""
+        """Note the lists of JSON documents that become rows, since an import would take such a cell for one text."""
         for name in self._members - self._with_lists:
             if any(isinstance(value_of(each, name), list) for each in documents if each):
                 self._with_lists.add(name)
 
     def needs(self, file: str) -> Needs:
-        """Those for the first index; none if they would not help."""
+        """The options that give the first index; none if they would not help."""
         index, needs = self._indexes[0], Needs({}, is_json=False)
         if not self._derive(file, needs) or (index.is_json and not self._is_json):
             needs = Needs({}, index.is_json)
@@ -100,7 +100,7 @@ class SameIndex:
         return wanted.separator == derived.separator or not used & {wanted.separator, derived.separator}
 
     def notes(self) -> list[str]:
-        """Call `needs` first."""
+        """The advice for what no option of an import gives.  Call `needs` first."""
         lines = []
         if self._has_language and self._indexes[0].language == "english":
             lines.append("An import would guess another language: import the file with --index --language english.")

@@ -40,7 +40,7 @@ PAUSE_BETWEEN_LOOKS_S: Final = 0.01
 
 
 class Members:
-    """`port` is the loopback port for clients, or 0.  `renaming` is for `Welcome.renaming`.
+    """`port` is the loopback port for clients, or 0.  `renaming` is the warning that each new member gets.
 
     In the reactor, `on_leave` is called when a process has left, and `retire` when another server has to start.  That
     gets the keywords that will override the present ones, or None after the last close, and returns why it has failed.

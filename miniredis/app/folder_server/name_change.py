@@ -112,7 +112,7 @@ class NameChange:
 
 
 def _differences(own: FileNames, other: FileNames) -> str:
-    """The keywords for those names of `own` that `other` does not have."""
+    """The keywords for the file names in which `own` differs from `other`."""
     differing = zip(names.FILE_NAMES, own, other, strict=True)
     return ", ".join(f"{directive}={name!r}" for directive, name, others in differing if name != others)
 

@@ -102,7 +102,7 @@ def _fail(text: str) -> int:
 
 
 def _back_up_folder(source: Argument, directives: Directives, readonly: bool, target: str) -> None:
-    """Starts no server in the source: the application would have to join it, and could not give its keywords."""
+    """Back a folder up without starting a server in it, which an application would then have to join."""
     if source.kind is Kind.NOTHING:
         raise ValueError(f"{source.name} is no folder with a database: {source.absence()}")
     source.warn_of_port()

@@ -220,7 +220,7 @@ class LocalCluster(Service):
         return b""
 
     def _stored_partners(self, port: int) -> list[int]:
-        """The next ports, as far as they have stored nodes of the same cluster.  Without those it would lack slots."""
+        """The following ports whose folders have nodes of this cluster.  It would lack slots without these nodes."""
         own = next((line.split()[0] for line in self._stored_view(port).splitlines() if b"myself" in line), b"")
         return list(takewhile(lambda other: own in self._stored_view(other), count(port + 1))) if own else []
 

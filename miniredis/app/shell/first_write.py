@@ -23,11 +23,11 @@ from miniredis.data_folder.folder import Directives, Folder
 from miniredis.embedded.rival_snapshot import reading_keywords
 from miniredis.resp.errors import ReplyError
 
-#: A read-only server accepts these, but on a copy they would have no effect.
+#: Commands that a read-only server accepts, but that would have no effect on a copy.
 ACTING: Final = re.compile(rb"(bg)?save |bgrewriteaof |config (set|rewrite)\b", re.IGNORECASE)
-#: These would have an effect only on a server that runs in the folder.
+#: Commands that have an effect only on a server that runs in the folder.
 FOR_A_SERVER: Final = (b"shutdown", b"publish", b"spublish")
-#: These count as writes, but with some arguments they only read, as their twins do.
+#: Commands that count as writes, each with its read-only twin.  With some arguments they only read.
 READING_TWINS: Final = {
     b"sort": b"SORT_RO",
     b"georadius": b"GEORADIUS_RO",
@@ -113,7 +113,7 @@ class FirstWriteConnection(Connection):
         return folder.is_served() or (folder.was_opened() and not self._was_ours)
 
     def _as_read(self, words: list[bytes]) -> list[object]:
-        """The reply of the command's twin; none if there is no twin, or it refuses these arguments."""
+        """The reply of the command's read-only twin; none if there is no twin, or it refuses these arguments."""
         twin = READING_TWINS.get(words[0].lower())
         if twin is None or self.is_in_transaction:
             return []
@@ -121,7 +121,7 @@ class FirstWriteConnection(Connection):
         return [] if isinstance(reply, ReplyError) and not reply.message.startswith(b"WRONGTYPE") else [reply]
 
     def _has_refused_write(self) -> bool:
-        """The count also has errors that a script has caught."""
+        """Whether the copy has refused a write.  The statistics also count an error that a script has caught."""
         statistics = self._watcher.ask(b"INFO", b"errorstats")
         found = re.search(rb"errorstat_READONLY:count=(\d+)", statistics) if isinstance(statistics, bytes) else None
         before, self._refusals = self._refusals, int(found[1]) if found else 0

@@ -53,7 +53,7 @@ def _choose(store: SegmentStore, folding: Folding | None) -> list[tuple[TableBac
 
 
 def _table_of(store: SegmentStore, backing: TableBacking) -> Table | None:
-    """None if the table was flushed."""
+    """The table of a backing; None if it was flushed."""
     for database, each in store.current():
         if each is backing:
             return database.table

@@ -289,7 +289,7 @@ def lacks_space(now: Figures) -> bool:
 
 
 def has_reserve_file(is_limited: bool, segment_bytes: int) -> bool:
-    """It needs no record, because a failed write of the log asks this within a command."""
+    """Whether the server keeps a reserve file.  It takes no figures, since a failed write asks within a command."""
     return is_limited or segment_bytes >= RESERVING_BYTES
 
 
@@ -334,7 +334,7 @@ def allowed_waste(now: Figures) -> int:
 
 
 def _allowed_patches(now: Figures) -> int:
-    """A value can be far larger in memory than on disk, so a few patches are not worth writing it whole."""
+    """The bound for patches.  It has a floor, since a few patches are not worth writing a large value whole."""
     return max(allowed_waste(now) // 2, SMALL_BYTES if _is_closing_over_maxdisk(now) else now.upkeep.segment_size)
 
 
@@ -369,7 +369,7 @@ def _are_patches_far_behind(now: Figures) -> bool:
 
 
 def _are_merges_needed(now: Figures) -> bool:
-    """The pages that a spill has replaced are not dead until it is committed, so this counts all but the data."""
+    """Whether spills have left too much waste.  All but the data counts, since uncommitted pages are not dead yet."""
     upkeep = now.upkeep
     return upkeep.are_merges_behind and upkeep.segments - upkeep.data - upkeep.patches > allowed_waste(now)
 
@@ -408,7 +408,7 @@ def _eighths(used: int, reserve: int) -> int:
 
 
 def has_reserve(now: Figures) -> bool:
-    """False at maxmemory without hot-memory, where the server refuses as Redis does."""
+    """Whether workers have a reserve.  At maxmemory without hot-memory they have none, as in Redis."""
     return now.hot_memory > 0 or memory_excess(now) <= 0
 
 
@@ -418,7 +418,7 @@ def is_in_last_space(now: Figures) -> bool:
 
 
 def verdict(now: Figures, share: int) -> Verdict:
-    """`share`: the eighths of the reserve that the request may use, or NO_CLAIM."""
+    """Whether a request may add data.  `share`: the eighths of the reserve that it may use, or NO_CLAIM."""
     memory, disk = memory_excess(now), disk_excess(now)
     of_memory = _eighths(memory, now.maxmemory // RESERVE_PART) if has_reserve(now) else WHOLE_RESERVE + 1
     of_disk = _eighths(disk, now.maxdisk // RESERVE_PART)
@@ -440,7 +440,7 @@ def fits_maxmemory(size: int, maxmemory: int, share: int) -> bool:
 
 
 def fits_disk(now: Figures, request_bytes: int) -> bool:
-    """A small request is left to the reserve file.  A large one is written twice: to the log and to a segment."""
+    """Whether the disk has room to write a request twice, to the log and a segment.  A small one always passes."""
     return request_bytes <= SMALL_BYTES or 2 * request_bytes <= now.free
 
 

@@ -31,7 +31,7 @@ WORDS_AT_ONCE: Final = 100
 FUNCTION_WORD_WEIGHT: Final = 0.1
 #: An abbreviation such as "U.S.", which documents also write without the stops.
 _dotted: Final = re.compile(rb"(?<![\w.])[A-Za-z](?:\.[A-Za-z]\b)+")
-#: One that documents may write with them.  Two letters meet too often by chance, as those of "ID" do in "I'd".
+#: An abbreviation without stops.  It needs three letters: two meet too often by chance, as "ID" does in "I'd".
 _undotted: Final = re.compile(rb"(?<![\w\x80-\xff])[A-Z]{3,6}(?![\w\x80-\xff])")
 #: What the spelling with stops counts for an abbreviation that was typed without them.
 OTHER_SPELLING_SHARE: Final = 0.5
@@ -128,7 +128,7 @@ class PlainAnalysis:
         return found
 
     def _in_lower_case(self, written: bytes) -> bytes:
-        """Of a word in ASCII.  The stopwords and synonyms of an index have "i" for "I" in every language."""
+        """The lower case of an ASCII word.  Stopwords and synonyms have "i" for "I" in every language."""
         word = written.lower()
         if self._language != b"turkish" or word in self._stopwords or word in self._definition.synonyms:
             return word
@@ -165,7 +165,7 @@ class PlainAnalysis:
                 self._alone(sound, weight, self._phonetic).expanded = True
 
     def _add_stopword(self, word: bytes) -> None:
-        """It may be a word of another language without its accents.  An English index seldom has that language."""
+        """Let a stopword find its accented forms.  They weigh little in an English index, which seldom has them."""
         forms = self._node.stopwords.get(word)
         if forms is None:
             forms = self._node.stopwords[word] = Forms(word)
