@@ -43,7 +43,7 @@ class SameIndex:
         self._members = {dotted(each.place) for index in indexes for each in index.fields if each.place[-1] is not None}
         self._with_lists: set[str] = set()
         self._derived: list[Field] = []
-        self._is_json = self._has_language = False
+        self._is_json = self._has_language = self._is_table = False
 
     def add(self, columns: Mapping[str, Sequence[Any]]) -> None:
         for name in columns.keys() & self._separators.keys():
@@ -54,6 +54,7 @@ class SameIndex:
 
     def add_cells(self, documents: Sequence[Record | None]) -> None:
         """Note the lists of JSON documents that become rows, since an import would take such a cell for one text."""
+        self._is_table = True
         for name in self._members - self._with_lists:
             if any(isinstance(value_of(each, name), list) for each in documents if each):
                 self._with_lists.add(name)
@@ -68,7 +69,8 @@ class SameIndex:
         derived = {dotted(each.place): each for each in self._derived}
         for wanted in index.fields:
             name = dotted(wanted.place)
-            if wanted.type not in _TYPES or name not in derived:
+            # An option would keep the cell of a list as one text, so an index of its elements must be created first.
+            if wanted.type not in _TYPES or name not in derived or (wanted.place[-1] is None and self._is_table):
                 continue
             if name in self._with_lists:
                 needs.types[name] = Type.JSON

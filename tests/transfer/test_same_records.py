@@ -98,6 +98,15 @@ def test_a_list_that_an_index_reads_whole_comes_back_from_a_table(desk):
     assert desk.run(importing, "shop.csv", *words) == 0 and desk.found("@tags:{b}") == ["shop:1"]
 
 
+def test_a_list_of_names_that_an_index_reads_as_tags_comes_back_from_a_table(desk):
+    desk.client.execute_command("FT.CREATE shop ON JSON PREFIX 1 shop: SCHEMA $.authors[*] AS authors TAG")
+    desk.client.execute_command("JSON.SET", "shop:1", "$", '{"id":1,"authors":["Ann Marie Lee","Bob de Ray"]}')
+    desk.export("shop.csv")
+    assert "--type" not in desk.output and "FT.CREATE" in desk.output
+    desk.client.delete("shop:1")
+    assert desk.run(importing, "shop.csv") == 0 and desk.found("@authors:{Bob de Ray}") == ["shop:1"]
+
+
 def test_replace_reports_a_repeated_id(desk):
     desk.load("handle,title\nshirt,Shirt\nshirt,\n", "--key", "handle", "--replace")
     assert "1 ID in several rows, such as 'shirt'" in desk.output
