@@ -36,7 +36,8 @@ def forked_python() -> str:
         return sys.executable
     program = Path(tempfile.mkdtemp(), "python")
     atexit.register(shutil.rmtree, program.parent)
-    program.write_text(f"#!{sys.executable} -IS\n{Path(__file__).read_text()}")
+    (interpreter := program.with_name("interpreter")).symlink_to(os.path.realpath(sys.executable))  # without blanks
+    program.write_text(f"#!{interpreter} -IS\n{Path(__file__).read_text()}")
     program.chmod(0o700)
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
         listener.bind(f"{program}.sock")
