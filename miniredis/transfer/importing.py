@@ -436,10 +436,12 @@ class Import:
             for (_, records), ids in self._source.batches(Findings(), self._shaper.is_json, own):
                 for record, name in zip(records, ids if own else numbers, strict=False):
                     if other := other_id(record, column, name):
+                        is_sure = own is None or bool(id_columns([column]))
+                        choice = "" if is_sure else f" if they come from it, else --key {shlex.quote(str(own))}"
                         raise TransferError(
-                            f"--update: the stored keys come from {shown(column)}, but the row with {shown(other)} in"
+                            f"--update: the stored keys equal {shown(column)}, but the row with {shown(other)} in"
                             f" it would change {shown(self._prefix + name.encode('utf-8', 'replace'))}, so nothing was"
-                            f" changed.  Give --key {shlex.quote(column)}, or name the right column with --key"
+                            f" changed.  Give --key {shlex.quote(column)}{choice}"
                         )
         if own is not None and is_guessed and (columns := [c for c in id_columns(self._source.names) if c != own]):
             for (_, records), ids in self._source.batches(Findings(), self._shaper.is_json, own):
@@ -665,8 +667,10 @@ class Import:
                 if self._key_column is None:
                     ids = [*map(str, range(self._next_number, self._next_number + len(lines)))]
                     self._next_number += len(lines)
-                if shaper.is_json and isinstance(self._source, TableSource):
+                if self._options.update and shaper.is_json and isinstance(self._source, TableSource):
                     records = self._patches(self._source, ids, records)
+                elif shaper.is_json:
+                    self._note_single_values(records)
                 writes: list[Write] = []
                 for line, name, given in zip(lines, ids, records, strict=True):
                     try:
@@ -687,11 +691,17 @@ class Import:
                 self._store.write(writes, checked)
                 bar.update(len(lines))
 
+    def _note_single_values(self, records: list[Record]) -> None:
+        """An index that reads the elements of a member neither finds nor refuses a single value there."""
+        for name in [str(each.place[0]) for each in self._existing if each.place[1:] == (None,)]:
+            if any(isinstance(record.get(name), str | Number) for record in records):
+                self._notes.add(
+                    f"The index reads {shown(name)} as a list, so it does not find its single values.  Write them as"
+                    ' ["a", "b"], or use --update, which makes lists of them.'
+                )
+
     def _patches(self, table: TableSource, ids: list[str], rows: list[Record]) -> list[Record]:
-        patcher = Patcher(self._existing, table.names if self._options.all_text else self._types, self._options.decimal)
-        if not self._options.update:
-            patcher.make_lists(rows, table.cells)
-            return rows
+        patcher = Patcher(self._existing, dict.fromkeys(table.names) if self._options.all_text else self._types)
         keys = [self._prefix + name[self._repeated_prefix :].encode("utf-8", "surrogatepass") for name in ids]
         return [
             patcher.patch(row, {name: column[at] for name, column in table.cells.items()}, stored)

@@ -118,7 +118,7 @@ def contradiction(database: Database, prefix: bytes, column: str, ids: Iterable[
             is_confirmed = is_confirmed or other is not None
     found = ""
     with suppress(TransferError):  # an update needs no right to SCAN
-        keys = [] if is_confirmed else [*islice(database.keys(prefix), BATCH_RECORDS)]
+        keys = [] if is_confirmed else _first_keys(database, prefix)
         for key, stored in zip(keys, stored_records(database, keys), strict=True):
             whole = key.decode("utf-8", "replace")
             other = other_id(stored, column, whole, key[len(prefix) :].decode("utf-8", "replace"))
@@ -128,6 +128,13 @@ def contradiction(database: Database, prefix: bytes, column: str, ids: Iterable[
     return found
 
 
+def _first_keys(database: Database, prefix: bytes) -> list[bytes]:
+    """Some stored keys.  Those with more colons than others, such as `user:1:address`, are records of another kind."""
+    keys = [*islice(database.keys(prefix), BATCH_RECORDS)]
+    least = min((key.count(b":") for key in keys), default=0)
+    return [key for key in keys if key.count(b":") == least]
+
+
 def key_columns(database: Database, prefix: bytes) -> set[str]:
     """The columns, also nested ones, that end the key of each of the first stored records that has them.
 
@@ -135,7 +142,7 @@ def key_columns(database: Database, prefix: bytes) -> set[str]:
     """
     found = set()
     with suppress(TransferError):  # an update needs no right to SCAN
-        keys = [*islice(database.keys(prefix), BATCH_RECORDS)]
+        keys = _first_keys(database, prefix)
         ends = [key[len(prefix) :].decode("utf-8", "replace") for key in keys]
         records = stored_records(database, keys)
         for name in {name for record, end in zip(records, ends, strict=True) for name in _names_of(end, record)}:

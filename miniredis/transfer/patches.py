@@ -5,11 +5,11 @@ A table has neither nesting nor types.  So the row takes them from the stored do
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from miniredis.transfer.columns import TRUTHS
+from miniredis.transfer.columns import TRUTHS, Type
 from miniredis.transfer.database import Database
 from miniredis.transfer.indexes import Field, dotted
 from miniredis.transfer.records import Number, Record, holder_of, is_too_deep, parse_json, steps_to
@@ -27,8 +27,7 @@ def stored_documents(database: Database | None, keys: list[bytes]) -> list[Recor
 class Patcher:
     """`fields` are those of the indexes.  The columns in `fixed` have their types from an option."""
 
-    def __init__(self, fields: Sequence[Field], fixed: Collection[str], decimal_mark: str | None) -> None:
-        self._has_decimal_comma = decimal_mark == "comma"
+    def __init__(self, fields: Sequence[Field], fixed: Mapping[str, object]) -> None:
         self._fixed = fixed
         self._fields: dict[str, Field] = {}
         for each in fields:
@@ -47,26 +46,19 @@ class Patcher:
             is_indexed_list = field is not None and field.place[-1] is None and isinstance(value, str)
             may_change = cells[name] and (is_indexed_list or name not in self._fixed)
             cell, old = str(cells[name]), holder.get(member)
-            if self._has_decimal_comma and isinstance(value, Number) and not isinstance(old, str):
-                cell = str(value)  # its comma separates no elements
+            splits = self._fixed.get(name, Type.TAG) is Type.TAG and (field is None or field.type in ("TAG", "NUMERIC"))
             if member not in holder:
                 path = self._indexed_path(name, stored) or path
             if old is None:
                 if field and field.place == (*path, None) and may_change:
-                    value = _like([Number(0)] if field.type == "NUMERIC" else [], value, cell)
+                    value = _like([Number(0)] if field.type == "NUMERIC" else [], value, cell, splits)
             elif may_change:
-                typed = _like(old, value, cell)
+                typed = _like(old, value, cell, splits)
                 if typed is not value and not (field and field.flaw(_nested(path, typed), is_json=True)):
                     value = typed
             if (value is not None or member in holder) and not _put(patch, path, value):
                 patch[name] = value
         return patch
-
-    def make_lists(self, rows: list[Record], cells: Mapping[str, Sequence[str]]) -> None:
-        """For rows that become whole documents: an index that reads the elements of a member finds no single value."""
-        for name in [name for name, field in self._fields.items() if field.place == (name, None) and name in cells]:
-            for row, cell in zip(rows, cells[name], strict=True):
-                row.update(self.patch(row, {name: cell}, {}))
 
     def _indexed_path(self, name: str, stored: Record) -> Path:
         """Where an index reads a member that the document lacks; empty if another value is in the way."""
@@ -98,8 +90,11 @@ def _put(patch: Record, path: Path, value: object) -> bool:
     return True
 
 
-def _like(old: object, value: object, cell: str) -> object:
-    """The cell with the type of the old value if it is the text of such a value, else its converted `value`."""
+def _like(old: object, value: object, cell: str, splits: bool = False) -> object:
+    """The cell with the type of the old value if it is the text of such a value, else its converted `value`.
+
+    `splits` says that commas may separate the elements of a list.
+    """
     if type(old) is str:
         return cell
     if old is None or isinstance(value, type(old)):
@@ -111,7 +106,13 @@ def _like(old: object, value: object, cell: str) -> object:
         if type(parsed) is type(old) and not is_too_deep(parsed, cell):
             return parsed
     if isinstance(old, list) and not any(isinstance(each, dict | list) for each in old):
+        # The import has announced what the cell becomes, such as 19.9 for "19,90", or nothing for "N/A".
+        if value is None or isinstance(value, dict):
+            return value
+        if old and isinstance(old[0], Number) and isinstance(value, Number):
+            return [value]
         # As in a hash, commas separate the elements, unless these have commas themselves.
-        parts = [cell] if any("," in str(each) for each in old) else filter(None, map(str.strip, cell.split(",")))
+        is_whole = not splits or any("," in str(each) for each in old)
+        parts = [cell] if is_whole else filter(None, map(str.strip, cell.split(",")))
         return [_like(old[0], part, part) if old else part for part in parts]
     return value

@@ -62,11 +62,28 @@ def test_a_rank_that_equals_the_key_does_not_stop_an_update_by_a_named_column(de
     assert desk.load("id,rank\n1,2\n2,1\n", "--update", "--key", "id") == 0 and desk.hashes()["shop:1"]["rank"] == "2"
 
 
-@pytest.mark.parametrize("option", ["--update", "--replace"])
-def test_a_cell_becomes_the_list_that_the_index_reads(desk, option):
-    desk.load('{"id": 1, "tags": ["a"], "prices": [9.5]}\n{"id": 2, "tags": null}\n', "--index", name="shop.jsonl")
-    assert desk.load('id,tags,prices\n1,x,"19,90"\n2,x,\n', option, "--decimal", "comma") == 0
-    assert desk.found("@tags:{x}") == ["shop:1", "shop:2"] and desk.documents()["shop:1"]["prices"] == [19.9]
+def test_records_under_a_longer_prefix_neither_stop_an_update_nor_its_check(desk):
+    desk.client.hset("shop:1:address", mapping={"id": 77, "artno": 77})
+    desk.load("artno,price\n1,10\n2,20\n3,30\n", "--key", "artno")
+    assert desk.load("id,artno,price\n1,3,31\n", "--update") == 2 and "else --key id" in desk.output
+    assert desk.load("id,price\n1,11\n", "--update", "--key", "id") == 0
+
+
+LISTS = '{"id": 1, "tags": ["a"], "prices": [9.5]}\n{"id": 2, "tags": null}\n'
+
+
+@pytest.mark.parametrize(("words", "tags"), [([], ["x", "y"]), (["--type", "tags=exact"], ["x, y"])])
+def test_an_update_makes_the_lists_that_the_index_reads(desk, words, tags):
+    desk.load(LISTS, "--index", name="shop.jsonl")
+    assert desk.load("id;tags;prices\n1;x, y;19,90\n2;x, y;\n", "--update", *words) == 0
+    found = [(each["tags"], each.get("prices")) for _, each in sorted(desk.documents().items())]
+    assert found == [(tags, [19.9]), (tags, None)]
+
+
+def test_an_import_says_that_the_index_misses_single_values(desk):
+    desk.load(LISTS, "--index", name="shop.jsonl")
+    assert desk.load('id,tags\n1,"Portland, OR"\n', "--replace") == 0 and "reads 'tags' as a list" in desk.output
+    assert desk.documents()["shop:1"]["tags"] == "Portland, OR"
 
 
 @pytest.mark.parametrize(
