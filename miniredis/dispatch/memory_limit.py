@@ -171,14 +171,15 @@ class MemoryLimit(Rule):
         self.was_full = False
         #: Whether this replica lacks keys of its primary by eviction; replication resets it.
         self.has_evicted_as_replica = False
-        #: While it is set, nothing is evicted.  A new limit clears it, and so does a write that is not refused.
-        self.spares_keys = False
+        #: The directives for whose limits nothing is evicted, until they change or a write is not refused.
+        self.spared_limits: set[str] = set()
         self._modifications = ModifiedKeys(keyspace)
 
     def set_limit(self, limit: int) -> None:
         """Set the limit in bytes; 0 for none."""
         if limit != self.limit:
-            self._ceiling, self.spares_keys = ANY_BYTES, False
+            self._ceiling = ANY_BYTES
+            self.spared_limits.discard("maxmemory")
         self.limit = limit
         self._bound = limit or (ANY_BYTES // 2 if self._disk_limit > 0 else 0)
         if self._bound > 0 or self._clients.memory.limit > 0:
@@ -189,7 +190,8 @@ class MemoryLimit(Rule):
 
     def set_disk_limit(self, limit: int) -> None:
         if limit != self._disk_limit:
-            self._disk_limit, self._ceiling, self.spares_keys = limit, ANY_BYTES, False
+            self._disk_limit, self._ceiling = limit, ANY_BYTES
+            self.spared_limits.discard("maxdisk")
             self.set_limit(self.limit)
 
     def use_segments(self, room: RoomPolicy, refusals: Refusals) -> None:
@@ -223,8 +225,8 @@ class MemoryLimit(Rule):
         """Evict keys until memory is below the limit; if that fails, refuse commands that need memory."""
         if session.buffer_bytes > 0:
             session.count_buffers(0)  # its requests run again; what still waits after its turn is counted then
-        if self.spares_keys and command.flags & (WRITE | MAY_REPLICATE):
-            self.spares_keys = self._admission.gates & GATE_WRITES_REFUSED != 0
+        if len(self.spared_limits) > 0 and command.flags & (WRITE | MAY_REPLICATE):
+            self._end_sparing()
         refusals = self.refusals
         if refusals is not None and command.flags & DENYOOM and not (session.is_replaying or self._delivery.nesting):
             refusals.check_size(session, command, argv)
@@ -240,6 +242,16 @@ class MemoryLimit(Rule):
         ):
             raise out_of_memory()
         return None
+
+    def _end_sparing(self) -> None:
+        if not self._admission.gates & GATE_WRITES_REFUSED:
+            self.spared_limits.clear()
+
+    def _is_excess_spared(self) -> bool:
+        room, spared = self._room, self.spared_limits
+        if room is None:
+            return "maxmemory" in spared
+        return ("maxmemory" in spared or room.memory_excess() <= 0) and ("maxdisk" in spared or room.disk_excess() <= 0)
 
     def is_at_limit(self) -> bool:
         """Whether maxmemory or maxdisk stops the running request."""
@@ -270,7 +282,7 @@ class MemoryLimit(Rule):
             ceiling, self._ceiling = self._ceiling, ANY_BYTES
             if self._admission.gates & GATE_LOADING:
                 return True  # the rest of the append-only file may change any key
-            if self.spares_keys:
+            if len(self.spared_limits) > 0 and self._is_excess_spared():
                 return True
             if self._keyspace.is_frozen:
                 return True  # no evictions during a pause: replicas would have to receive them

@@ -189,6 +189,20 @@ def is_superseded(listed: Manifest, prefix: bytes, files: list[bytes]) -> bool:
     return False
 
 
+def is_of_other_copy(listed: Manifest, files: list[bytes]) -> bool:
+    """Whether a manifest belongs to another copy of the folder that has these files.
+
+    Each segment has a name of its own.  So it does if it names none of them, or if another segment has the number of
+    one that is missing.
+    """
+    present = {name for name in files if name.endswith(SEGMENT_SUFFIX)}
+    named = {entry.name for entry in listed.segments if entry.name.endswith(SEGMENT_SUFFIX)}
+    numbers = {name.rpartition(b"-")[0] for name in present - named}
+    if len(present) > 0 and len(named) > 0 and named.isdisjoint(present):
+        return True
+    return any(name.rpartition(b"-")[0] in numbers for name in named - present)
+
+
 def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manifest | None:
     """The manifest for the files with these names, if they have replaced files that `listed` still names."""
     if {entry.name for entry in listed.files()} <= set(files):
@@ -198,10 +212,7 @@ def newer_manifest(listed: Manifest, prefix: bytes, files: list[bytes]) -> Manif
     found = guess_manifest(prefix, without_replaced(prefix, known), len(files))
     if found is None or found.base is None or listed.base is None:
         return None
-    # Each segment has a name of its own, so a manifest without any of these belongs to another copy of the folder.
-    is_foreign = bool(found.segments and listed.segments) and {entry.name for entry in listed.segments}.isdisjoint(
-        known
-    )
+    is_foreign = is_of_other_copy(listed, known)
     if found.base.sequence > listed.base.sequence or (is_foreign and len(found.increments) == 1):
         return found
     if found.base.sequence < listed.base.sequence:

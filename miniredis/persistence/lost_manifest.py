@@ -19,10 +19,10 @@ from miniredis.data_folder.disk import Disk
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import (
     LAST_SEGMENT_SEQUENCE,
-    SEGMENT_SUFFIX,
     Manifest,
     ManifestEntry,
     guess_manifest,
+    is_of_other_copy,
     is_superseded,
     later_increments,
     newer_manifest,
@@ -122,11 +122,8 @@ class LogFolder:
             return None
         if not spare.increments or spare.increments[-1].name not in self._files or self.later_writes(spare):
             return None
-        # Each segment has a name of its own, so a spare without any of these belongs to another copy of the folder.
-        segments = {name for name in self._files if name.endswith(SEGMENT_SUFFIX)}
-        if segments and spare.segments and segments.isdisjoint(_names_in(spare)):
-            return None
-        return None if is_superseded(spare, self._prefix, self._files) else spare
+        is_outdated = is_superseded(spare, self._prefix, self._files)
+        return None if is_outdated or is_of_other_copy(spare, self._files) else spare
 
     def _judge(self, guessed: Manifest | None) -> Replacement | None:
         if guessed is None:

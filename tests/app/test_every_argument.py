@@ -343,7 +343,7 @@ def test_a_remembered_limit_evicts_only_after_a_write(run, tmp_path, limit):
         for number in range(KEYS):
             db.client().hset(f"shop:{number}", "name", os.urandom(200_000).hex())
     assert set(look(run, folder).values()) == {KEYS}
-    with miniredis.open(folder) as db:
+    with miniredis.open(folder, **{"maxdisk" if limit == "maxmemory" else "maxmemory": "1gb"}) as db:
         assert db.client().dbsize() == KEYS
         db.client().set("a", 1)
         until(lambda: db.client().dbsize() < KEYS)

@@ -112,7 +112,7 @@ class EmbeddedProcess(ServerProcess):
         So a program that only looks evicts nothing, and no rewrite deletes the history in the log that was found.
         """
         given, is_reader = self._settings.keywords.keys(), self._folder.purpose() is Purpose.READING
-        self.server.engine.memory_limit.spares_keys = is_reader or not given & {"maxmemory", "maxdisk"}
+        self.server.engine.memory_limit.spared_limits = {"maxmemory", "maxdisk"} - set(() if is_reader else given)
         has_choice = "aof-history-seconds" in given | self._settings.remembered.keys()
         self.server.persistence.persistence.history.keeps_found = not (has_choice or is_reader)
 

@@ -188,6 +188,24 @@ def test_the_spare_of_another_folder_is_not_used(folder, tmp_path):
 
 
 @pytest.mark.medium
+@pytest.mark.parametrize("is_manifest_lost", [False, True])
+def test_the_lists_of_a_copy_that_has_gone_its_own_way_are_not_used(folder, tmp_path, is_manifest_lost):
+    server = folder.filled(5)
+    Moment(files_in(log := folder.path / "appendonlydir"), 0).write(tmp_path / "other", {})
+    other = Folder(tmp_path / "other")
+    sibling = other.start()
+    sibling.random.random()
+    for each, key in ((server, b"own"), (sibling, b"theirs")):
+        each.fill([key], 3000)
+        each.checkpoint()
+    text = files_in(other.path / "appendonlydir")[SPARE]
+    other.kill()
+    changes = {MANIFEST: None if is_manifest_lost else text, SPARE: text}
+    assert repair(Moment(files_in(log), 0).write(copy := tmp_path / "copy", changes), "--force")[0] == 0
+    assert loaded(copy)[0] == server.digest()
+
+
+@pytest.mark.medium
 def test_a_start_makes_the_spare_that_an_earlier_release_has_not_written(interrupted, tmp_path):
     moment, _ = interrupted
     manifest = Path(moment.write(copy := tmp_path / "copy", {SPARE: None}))
