@@ -116,9 +116,11 @@ class SameIndex:
 
     def _flattened(self, index: Index) -> str:
         """A nested member that the index reads, and that an import stores under one name with dots; else empty."""
-        flat = {each.place[0] for each in self._derived}
-        names = (dotted(each.place) for each in index.fields if len([*filter(None, each.place)]) > 1)
-        return next((name for name in names if index.is_json and name in flat), "")
+        flat = {str(each.place[0]) for each in self._derived}
+        read = [(dotted(each.place), each.place) for each in index.fields if index.is_json and len(each.place) > 1]
+        nested = [name for name, place in read if name in flat and name != place[0]]
+        nested += [name for name, place in read if place[-1] is None and any(f.startswith(f"{name}.") for f in flat)]
+        return nested[0] if nested else ""
 
     def _difference(self, index: Index) -> str:
         """The first thing that a query may notice; empty if there is none."""

@@ -88,7 +88,11 @@ def test_an_import_says_that_the_index_misses_single_values(desk):
 
 @pytest.mark.parametrize(
     ("index", "advice"),
-    [("shop: SCHEMA $.address.city AS city TAG", "JSON Lines.\n"), ("shop:1 SCHEMA $.id AS id NUMERIC", "only a part")],
+    [
+        ("shop: SCHEMA $.address.* AS city TAG", "JSON Lines.\n"),
+        ("shop: SCHEMA $.address.city AS city TAG", "JSON Lines.\n"),
+        ("shop:1 SCHEMA $.id AS id NUMERIC", "only a part"),
+    ],
 )
 def test_an_export_says_what_a_table_cannot_give_the_index(desk, index, advice):
     desk.client.execute_command(f"FT.CREATE shop ON JSON PREFIX 1 {index}")
