@@ -132,7 +132,7 @@ class Checkpoints:
         reserve = Reserve(engine, files, lambda work, done: snapshots.writers.in_thread(work, done))
         self.room = Room(engine, self.store, reserve)
         self._refusals = SegmentRefusals(engine, self.room)
-        self.gate = DiskGate(engine, self.store, self.room, self.wake, lambda: self.spill(engine.keyspace))
+        self.gate = DiskGate(engine, self.store, self.room, self.wake, self._spill_for_writer)
         engine.admission.disk_rule = self.gate
         engine.storage.is_behind, engine.storage.read_values = self.gate.is_behind, self.gate.read_values
         self.segments = SegmentFiles(engine, files, self.store, self.room)
@@ -433,6 +433,12 @@ class Checkpoints:
         in_thread = self._snapshots.writers.in_thread
         task = Task(self._engine.log, self._engine.scheduler, self._engine.time, in_thread, in_thread, ended)
         task.run(self.segments.write(steps(), form.output, is_merge=False, cools=True))
+
+    def _spill_for_writer(self) -> None:
+        """Spill, and measure the waste at once: the scripts of many clients may run before the next `review`."""
+        self.spill(self._engine.keyspace)
+        self._are_merges_behind = self._has_spilled
+        self.room.note_upkeep(self._measure())
 
     def is_spill_due(self) -> bool:
         return self._engine.keyspace.clock.steady_ms >= self._retry_ms and policy.is_pressed(self.room.measure())

@@ -224,6 +224,9 @@ class Room(RoomPolicy):
         self._note_disk(self._space.is_spent, failure if policy.is_failure_lasting(now) else "")
         self.update()
 
+    def note_upkeep(self, upkeep: Upkeep) -> None:
+        self._upkeep, self._updated_at = upkeep, -1
+
     def takes_no_data(self) -> bool:
         return self.is_disk_full or len(self.lasting_failure) > 0
 

@@ -658,6 +658,17 @@ def test_the_waste_of_scripts_that_spill_stays_near_its_bound(begin):
     assert 2 * MB < max(wastes) < 0.45 * 8 * MB + 2.5 * MB
 
 
+def test_scripts_of_many_clients_wait_for_merges_before_the_next_review(begin):
+    client = (server := begin(**PLAIN)).client()
+    for number in range(160):
+        send(server, client, [[b"SET", b"%d" % number, b"x" * 50_000]])
+    server.checkpoint()
+    script = b"for i = 1, 20 do redis.call('SETRANGE', (i + 20 * ARGV[1]) % 160, 0, 'y') end"
+    for number in range(30):
+        server.client().call(b"EVAL", script, b"0", b"%d" % number)
+    assert 2 * MB < figure(server, "disk_waste_bytes") < 6 * MB
+
+
 @pytest.mark.only_compiled
 def test_a_stream_whose_record_is_larger_than_its_memory_keeps_its_size_when_it_changes(begin):
     client = (server := begin(maxdisk="400kb", **PLAIN | {"hot_memory": "0"})).client()
