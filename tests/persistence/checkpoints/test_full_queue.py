@@ -663,10 +663,15 @@ def test_scripts_of_many_clients_wait_for_merges_before_the_next_review(begin):
     for number in range(160):
         send(server, client, [[b"SET", b"%d" % number, b"x" * 50_000]])
     server.checkpoint()
-    script = b"for i = 1, 20 do redis.call('SETRANGE', (i + 20 * ARGV[1]) % 160, 0, 'y') end"
+    script = b"for i = 0, 34 do redis.call('SETRANGE', (i + 35 * ARGV[1]) % 160, 0, 'y') end"
+    server.keeps_threads, random, sizes = True, Random(1), []
     for number in range(30):
         server.client().call(b"EVAL", script, b"0", b"%d" % number)
-    assert 2 * MB < figure(server, "disk_waste_bytes") < 6 * MB
+    for _ in range(300):
+        server.poll()
+        server.step(random)
+        sizes.append(sum(path.stat().st_size for path in server.folder.glob("*/*.seg.aof")))
+    assert 10 * MB < max(sizes) < 3 * 8 * MB
 
 
 @pytest.mark.only_compiled
