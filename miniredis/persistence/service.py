@@ -64,7 +64,7 @@ class Worker:
 
     def run_within(self, seconds: float, work: Callable[[], None], on_late: Callable[[], None]) -> bool:
         """Return True if `work`, which must not raise, ends in this time.  Otherwise the thread calls `on_late`."""
-        # Whoever takes `first` decides: the thread when the work has ended, or the caller when the time is up.
+        # The work may end just as the time runs out.  Only one side gets the lock `first`, so both agree on the order.
         first, ended = unpatched.thread.allocate_lock(), unpatched.thread.allocate_lock()
         ended.acquire()
 
