@@ -131,7 +131,7 @@ class ClusterHealth:
         view, primaries = self.view, self.view.primaries()
         if missing := SLOTS - sum(len(node.slots) for node in primaries):
             ranges = _gaps(sorted(each for node in primaries for each in node.ranges))
-            effect = "every key" if self.world.settings.full_coverage else "their keys"
+            effect = "every key" if self.world.settings.full_coverage else "their keys, and searches lack them"
             cause = f"{missing} slots have no owner, so this node refuses {effect}: {_shown(ranges)}"
             is_alone = not primaries and len(view.nodes) == 1
             remedy = "Join this node to its cluster with CLUSTER MEET, or give it the slots with CLUSTER ADDSLOTSRANGE."

@@ -11,7 +11,7 @@ from miniredis.cluster.protocol.nodes_file import load, own_id
 from miniredis.cluster.protocol.participant import Participant
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.cluster.queries.shared_links import SharedLinks
-from miniredis.cluster.queries.shares import Mailboxes
+from miniredis.cluster.queries.shares import HAS_KEYS_OPTION, Mailboxes, has_keys
 from miniredis.dispatch.executor import Engine
 
 
@@ -36,5 +36,6 @@ class LocalNode:
         self.login = NodeLogin(engine, self.view)
         self.query_links = SharedLinks(world, self.login)
         self.mailboxes = Mailboxes(engine)
+        engine.role.node_options[HAS_KEYS_OPTION] = lambda _, slots: has_keys(world, slots)
         #: Fields of CLUSTER INFO that the bus counts: name and current value.
         self.bus_figures: list[tuple[str, Callable[[], int]]] = []

@@ -20,9 +20,9 @@ def ends_healthy(test):
     """After this test, no server may list a problem."""
 
     @wraps(test)
-    async def run(site) -> None:
+    async def run(site, **parameters) -> None:
         site.checks_invariants = False  # they would take most of the time
-        await test(site)
+        await test(site, **parameters)
         await mended(site)
 
     return run

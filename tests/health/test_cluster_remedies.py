@@ -1,5 +1,7 @@
 import shutil
 
+import pytest
+
 from health.mistakes import (
     PASSWORDS,
     PRIVATE,
@@ -250,6 +252,44 @@ async def test_a_search_fails_while_the_replica_of_a_forgotten_primary_has_the_o
     await node.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
     for each in (node, replica):
         await each.reply(f"CLUSTER FORGET {name}")
+
+
+@ends_healthy
+@pytest.mark.parametrize("asked", [0, 1])
+async def test_a_search_fails_while_a_primary_has_keys_in_slots_without_an_owner(site, asked):
+    nodes = await site.start_cluster(0, 0, cluster_require_full_coverage="no")
+    node, owner = nodes[asked], nodes[1]
+    await node.repeat(CREATE_INDEX)
+    await owner.run("HSET a t word")
+    for each in reversed(nodes):
+        await each.run("CLUSTER DELSLOTS 15495")  # the slot of that key
+    assert "have no owner" in str(await node.reply("FT.SEARCH i word"))
+    assert "have no owner" in str(await node.reply("TS.QUERYINDEX a=b"))
+    await lists(node, "shard_not_answering", "CLUSTER ADDSLOTSRANGE on that node")
+    await owner.run("CLUSTER ADDSLOTSRANGE 15495 15495")
+    await node.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
+
+
+async def test_a_search_fails_at_once_if_only_the_replica_of_a_dead_primary_has_keys_without_an_owner(site):
+    node, owner, replica = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
+    await node.repeat(CREATE_INDEX)
+    await owner.run("HSET a t word")
+    await replica.repeat("DBSIZE", "1")
+    for each in (owner, replica, node):
+        await each.run("CLUSTER DELSLOTS 15495")
+    owner.kill()
+    assert f"{replica.host}:6379 has keys in them" in str(await node.reply("FT.SEARCH i word"))
+
+
+async def test_an_empty_replica_of_a_forgotten_primary_lets_no_search_fail(site):
+    node, dead, _ = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
+    await node.repeat(CREATE_INDEX)
+    await node.run("HSET b t word")
+    name = dead.node_id()
+    dead.kill()
+    await node.run(f"CLUSTER FORGET {name}")
+    assert await node.reply("FT.SEARCH i word NOCONTENT") == [1, b"b"]
+    await lists(node, "cluster_slots_unserved", "searches lack them")
 
 
 @ends_healthy

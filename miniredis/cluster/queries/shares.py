@@ -7,6 +7,8 @@ A request and its reply have these forms; gathering.py says why they suffice.
 
 A reply that takes long is replaced by a ticket, so that it holds up no other on the link.  `command COLLECT mailbox`,
 on a second link, waits for the next such reply and returns `[ticket, reply]`.
+
+`REPLCONF has-keys slots` asks a node whether it has a key in slots that have no owner; it replies `yes` or `no`.
 """
 
 from __future__ import annotations
@@ -34,6 +36,7 @@ from miniredis.resp.replies import Preencoded
 ALL_SLOTS: Final = (1 << SLOTS) - 1
 SHARE: Final = b"SLOTS"
 COLLECT: Final = b"COLLECT"
+HAS_KEYS_OPTION: Final = b"has-keys"
 #: The note of a replica that is followed by its offset in the replication stream.
 OFFSET: Final = b"offset"
 #: In place of the wanted slots: all keys that the node does not hide, which is how releases up to 0.6 answer.
@@ -151,6 +154,16 @@ class Share:
         # A replica that has restarted from its files cannot answer yet, but its shard is not down.
         has_copy = self._has_copy or not self.world.lacks_data()
         return [int(has_copy), self._declined, self._leaving, [*self.notes, *offset]]
+
+
+def has_keys(world: EngineEnvironment, text: bytes) -> bytes:
+    """Whether this node has keys in these slots, apart from hidden copies.  Raises an error reply."""
+    if not world.has_begun:
+        raise ReplyError(b"LOADING The data is not loaded yet")
+    try:
+        return b"yes" if mask_in(text) & world.used_mask() & ~world.foreign else b"no"
+    except ValueError:
+        raise syntax_error() from None
 
 
 def keys_in(database: Database, slot: int) -> list[bytes]:
