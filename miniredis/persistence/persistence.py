@@ -207,6 +207,9 @@ class Persistence:
         wanted = self.engine.config.flag("appendonly")
         if self.live.loss and not wanted and self.log is None:
             self.live.note_loss("")
+        is_loading = self.startup.loading is not None
+        if not wanted and is_loading and (self.startup.files.manifest.segments or self.checkpoints.store.is_used()):
+            raise Refused(b"the segments of the log are being loaded; try again afterwards")
         if self.startup.loaded is None or wanted == (self.log is not None):
             return
         if wanted:
@@ -250,9 +253,10 @@ class Persistence:
         config.assign("dir", os.fsencode(folder))
 
     def _data_replaced(self, functions: list[bytes]) -> None:
-        """Start a new log with its own base, or else save: Redis has the snapshot of a full sync as its RDB file."""
+        """Start a new log with its own base, or else save where Redis keeps the file of a full sync as its RDB file."""
         if self.log is None:
-            self.snapshots.is_scheduled = self.snapshots.is_scheduled or len(self.snapshots.save_points()) > 0
+            if self.snapshots.save_points() and self.engine.config.text("repl-diskless-load") == b"disabled":
+                self.snapshots.is_scheduled = True
             return
         self._turn_off()
         try:

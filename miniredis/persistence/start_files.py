@@ -168,6 +168,7 @@ class StartFiles:
             self._log("notice", f"{path} was written after the append only file, and becomes its new base")
             self.has_unread_log = kind == b"beside"
             return [self._snapshot(path, becomes_base=True)]
+        self.log_files.note_known()  # a client may turn the log off while it loads, and on again later
         self._compare_with_snapshot(path)
         return files
 

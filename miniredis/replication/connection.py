@@ -104,6 +104,8 @@ class PrimaryConnection(ConnectionUser):
         self.down_since_ms: int = 0
         #: Whether the link to this address has been up, so that the data is that of the server there.
         self.has_synced: bool = False
+        #: Whether this process has last had its link up to another address.
+        self.has_strayed: bool = False
         self.attempts: Attempts = Attempts()
         #: Why the last connection to this primary has ended.
         self.last_problem: str = ""
@@ -163,7 +165,8 @@ class PrimaryConnection(ConnectionUser):
         self._forget_primary()
         self.attempts = Attempts()
         self.last_problem = ""
-        self.has_synced = self.has_synced and host == self.host and port == self.port
+        if self.has_synced and (host != self.host or port != self.port):
+            self.has_synced, self.has_strayed = False, True
         self.host, self.port = host, port
         self.down_since_ms = self.now_ms()
         self._enter(LinkState.CONNECT)
@@ -244,7 +247,7 @@ class PrimaryConnection(ConnectionUser):
             if state == LinkState.CONNECTED:
                 self.attempts.succeed(self.now_ms() - self.down_since_ms)
                 self.sync_failure = self.stoppage = None
-                self.has_synced = True
+                self.has_synced, self.has_strayed = True, False
                 self.history.note_data(has_data=True)
             self.down_since_ms = self.now_ms()
             self.on_link_changed()

@@ -39,6 +39,7 @@ def replication_fields(replication: ServerReplication) -> Fields:
     is_guessed = history.is_guessed and replication.group is None
     fields.append(("replica_has_data", 0 if replication.lacks_data() else -1 if is_guessed else 1))
     fields.append(("replica_has_synced", int(engine.role.is_replica and replication.primary_link.has_synced)))
+    fields.append(("replica_has_strayed", int(engine.role.is_replica and replication.primary_link.has_strayed)))
     fields.append(("replica_data_origin", history.origin if replication.group is None else b""))
     fields.append(("connected_slaves", len(primary.replicas)))
     fields.append(("replicas_waiting_psync", 0))  # no snapshot uses a connection of its own

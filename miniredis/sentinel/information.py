@@ -29,6 +29,8 @@ class Information:
         self.primary_link_up = False
         #: Whether the link to that address has ever been up; only miniredis tells it.
         self.has_synced = False
+        #: Whether its link has last been up to another address; a restart forgets that.
+        self.has_strayed = False
         self.primary_link_down_ms = 0
         self.priority = 100
         self.offset = 0
@@ -67,6 +69,8 @@ def read_information(text: bytes) -> Information:
             found.is_announced = value != b"0"
         elif name == b"replica_has_data":
             record = value
+        elif name == b"replica_has_strayed":
+            found.has_strayed = value == b"1"
         elif name == b"replica_has_synced":
             found.has_synced = value == b"1"
         elif name == b"replica_data_origin":

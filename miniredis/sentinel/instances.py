@@ -141,7 +141,10 @@ class InstanceLink:
             self.refusals.pop(name, None)
 
     def refuses_promotion(self) -> bool:
-        """One refused command aborts the transaction.  Without MULTI there is none, and SLAVEOF runs alone."""
+        """Whether the server has refused a command that a promotion needs.
+
+        One refused command aborts the transaction.  Without MULTI there is none, and SLAVEOF runs alone.
+        """
         needed = {"INFO", "SLAVEOF"} if "MULTI" in self.refusals else _OF_PROMOTION
         return not needed.isdisjoint(self.refusals)
 
@@ -263,8 +266,9 @@ class Instance:
         self.offset: int = 0
         self.is_announced = True
         self.reports_no_data = False
-        #: As `Information.origin`.
+        #: As the fields of `Information`.
         self.origin: bytes | None = None
+        self.has_strayed = False
         #: It was found during a full sync, which it has not finished: its data may be that of another primary.
         self.is_new = False
         #: Of a primary: the origins of the data that it has served, also before restarts and failovers.  Its replicas

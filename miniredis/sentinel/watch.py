@@ -345,7 +345,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     is_copy = information.has_synced and watched.address.is_at(information.primary_host, information.primary_port)
     if instance is watched or (information.origin is not None and (shares_history or is_copy)):
         watched.origins.add(information.origin or b"")
-    instance.origin = information.origin
+    instance.origin, instance.has_strayed = information.origin, information.has_strayed
     instance.reports_no_data = information.lacks_data or (instance.is_new and information.is_data_guessed)
     instance.is_over_limit, instance.differs = information.is_over_limit, information.differs
     if information.role == Role.REPLICA:

@@ -78,6 +78,7 @@ OWN_FIELDS: Final = (
     "forkless_longest_slice_usec",
     "problems",
     "replica_has_data",
+    "replica_has_strayed",
     "replica_has_synced",
     "replica_data_origin",
 )

@@ -297,3 +297,29 @@ async def test_a_replica_with_save_points_saves_the_data_of_a_full_sync(site):
     primary.kill()
     await restart(replica)
     assert await replica.run("DBSIZE") == 1
+
+
+async def test_a_replica_that_loads_without_a_file_does_not_save_unasked(site):
+    replica = await site.start_replica(await site.start(), save="3600 1", repl_diskless_load="swapdb")
+    await site.sleep(1)
+    assert not list(replica.folder.glob("*.rdb"))
+
+
+async def test_a_sentinel_that_has_forgotten_an_origin_does_not_prefer_the_copy_of_an_emptied_primary(site):
+    primary = await site.start()
+    full, emptied = [await site.start_replica(primary, **LOG) for _ in range(2)]
+    sentinel = await site.start_sentinel(primary)
+    await primary.run("SET k v", "WAIT 2 0")
+    sentinel.kill()
+    await full.run("BGREWRITEAOF")
+    await full.settle()
+    full.kill()
+    primary.kill()
+    await primary.boot()
+    await emptied.repeat("DBSIZE", "0", within_s=20)
+    await emptied.shows(20, master_link_status="up")
+    primary.kill()
+    await full.boot(replica_priority=1)
+    await sentinel.boot()
+    await full.shows(30, role="master")
+    assert await full.run("DBSIZE") == 1
