@@ -512,7 +512,7 @@ class AofFiles:
         if earlier or self.manifest.history or self._strays():
             self.disk.sync_folder(self.folder())
 
-    def delete_strays(self) -> list[str]:
+    def delete_strays(self, only_segments: bool = False) -> list[str]:
         """Delete files that an interrupted rewrite left behind, and return their names."""
         strays = self._strays()
         segments = (names.SEGMENT, names.SWAPS)
@@ -523,6 +523,8 @@ class AofFiles:
         is_rewrite = len(self.manifest.increments) > 1 and all(name.endswith(names.BASES) for name in has_data)
         is_interrupted = (is_rewrite or not has_data) and not self.may_lack_lines()
         found = [name for name in strays if is_interrupted or _is_temporary(name) or self._is_empty(name)]
+        if only_segments:
+            found = [name for name in found if name.removesuffix(names.KEY_LIST).endswith(names.SEGMENT)]
         for name in found:
             with suppress(OSError):
                 self.disk.unlink(os.path.join(self.folder(), name))

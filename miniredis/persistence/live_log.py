@@ -144,6 +144,8 @@ class LiveLog:
         """Begin a log that still needs its base.  Raises Refused."""
         try:
             self.adopt_folder(links)
+            if not links:  # a start without the log has left the segments of an interrupted checkpoint
+                self.files.delete_strays(only_segments=True)
             self.files.begin_folder()
             entry = self.files.next_increment()
             log = self.new_log()

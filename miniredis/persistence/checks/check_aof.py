@@ -90,9 +90,10 @@ class AofReport:
     stamp_offset: int = -1  # the start of the commands written after the given time
     first_time_s: int = -1  # the earliest time that the file notes
     has_stamps: bool = False
+    has_unchecked_end: bool = False  # whether records follow the last checksum
     has_expiries: bool = False  # False only if no key has one
     commands: int = 0
-    keys: int = 0  # those of the RDB part
+    keys: int = 0  # the keys in the RDB part
 
 
 @dataclass
@@ -179,7 +180,7 @@ def _note(report: AofReport, reader: AofReader, event: int, start: int, until_s:
         if report.stamp_offset < 0 and 0 <= until_s < reader.timestamp_s:
             report.stamp_offset = start
     elif event in (aof.END, aof.TORN):
-        report.good_up_to = reader.valid_offset
+        report.good_up_to, report.has_unchecked_end = reader.valid_offset, reader.uncovered_size() > 0
         if reader.valid_offset < report.size or event == aof.TORN:
             report.problem = f"the last record, at offset {reader.valid_offset}, is torn"
             report.is_only_torn = True
@@ -271,7 +272,7 @@ class LogCheck:
         for entry in self._manifest.segments:
             with suppress(FileNotFoundError):
                 entry.size = segment_size(self._disk.read_file(self._path(entry) + names.KEY_LIST))
-            entry.has_pending_pages = self._has_pages(entry)  # the next start knows better
+            entry.has_pending_pages = self._has_pages(entry)  # the next start corrects this guess
         if self._manifest.segments:  # other logs may be older than the record, and a start finds that out (upgrades.py)
             self._manifest.record_format()
 
@@ -348,6 +349,9 @@ class LogCheck:
         if options.renew and not report.problem and entry.size not in (-1, report.size):
             entry.size = report.size
             self._write_manifest()
+        # A segment ends with a checksum.  Damage can turn that into another command; the key list shows its old size.
+        if report.has_unchecked_end and not report.problem and self._repair_by_key_list(entry, disk.read_file(path)):
+            report.problem = "its last checksum is damaged"
         if not report.problem and report.size >= entry.size:
             self._say(f"{path}: {report.commands} commands, {report.size} bytes, as they were written")
             return

@@ -207,3 +207,10 @@ def test_the_manifest_of_another_copy_is_replaced(base):
     other = manifests.parse_manifest("".join(f"file {name}\n" for name in names).encode())
     files = [b"a.5.base.rdb", b"a.1-00000000.seg.aof", b"a.7.incr.aof"]
     assert [entry.name for entry in manifests.newer_manifest(other, b"a", files).files()] == files
+
+
+def test_a_last_checksum_that_has_become_another_command_is_damage(segment):
+    segment.write_bytes(b"QING".join(segment.read_bytes().rsplit(b"PING", 1)))
+    assert check(segment)[0] == 1
+    status, text = check(segment, "--fix")
+    assert (status, "is dropped" in text, check(segment)[0]) == (0, False, 0)
