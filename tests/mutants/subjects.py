@@ -4,21 +4,22 @@
 SUBJECTS = {
     "dispatch": ("dispatch/**/*.py", "clients,anything,eviction,clients,promotions,full-queues,indexes"),
     "persistence": ("persistence/**/*.py", "disks,patches,disks,pages,full-queues,boundaries,anything"),
-    "segments": ("keyspace/segments/**/*.py", "patches,pages,boundaries,full-queues,cold-replicas,anything"),
+    "segments": ("keyspace/segments/**/*.py", "patches,churn,pages,boundaries,full-queues,cold-replicas,anything"),
     "paging": (
         "datatypes/paging/*.py **/paged_list.py **/page_*.py **/sealing.py **/cold_pending.py **/pending_pages.py",
         "pages,pages,full-queues",
     ),
-    "replication": ("replication/**/*.py", "promotions,deposed,cold-replicas,boundaries,anything"),
+    "replication": ("replication/**/*.py", "promotions,unlogged-replicas,deposed,cold-replicas,boundaries,anything"),
     "migration": (
         "cluster/migration/*.py cluster/ownership/*.py **/slot_form.py **/slot_view.py",
-        "moves,moves,moving-keys,shards",
+        "moves,moves,moving-keys,shards,moving-pages,restored-shards,other-servers",
     ),
     "indexing": ("modules/search/ft/indexing/*.py", "indexes,indexes,shards"),
 }
 #: The profiles of one protocol that look for its bugs too.
 PROFILES = {"replication": ["takeovers", "histories"], "migration": ["handovers"]}
-#: These files are outside of the simulation: programs, reports, `fork`, and parts for other servers and releases.
+#: The simulation reaches these files only in part, or not at all: programs, reports, `fork`, and parts for other
+#: servers and releases.
 LEFT_OUT = [
     *("checks/*", "history/*", "stats/*", "info.py", "diagnosis.py", "remedies.py", "upgrades.py", "other_readers.py"),
     *("redis_fetch.py", "valkey_import.py", "target_format.py", "child.py", "folder_backup.py"),

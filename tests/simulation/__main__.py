@@ -22,7 +22,8 @@ Data
     missing, unless the settings allow it after such a crash or failover (promises.py).  The audit compares the replicas
     and indexes with the data.  It starts a spare server on a copy of one log, as the operator does on each backup.
     After all machines are restored from older folders, some server must have each key (restores.py).  A promoted
-    replica must have applied all that it has received.
+    replica must have applied all that it has received.  A second that is restored from the history must have the data
+    of that second (backups.py).  A repair of damaged files may lose only the keys that it names (repairs.py).
 
 Limits
     Limits hold, and a server neither evicts nor refuses while it has room (room.py).  Only users with the rule
@@ -35,7 +36,8 @@ Progress
 
 Invariants
     Between turns, running totals must equal their parts (totals.py), and the fields of a state must fit each other
-    (invariants.py, replication_invariants.py, cluster_invariants.py).  In the end a server must be at rest.
+    (invariants.py, replication_invariants.py, cluster_invariants.py).  No merge may bring a deleted key back
+    (merges.py).  In the end a server must be at rest.
 
 All of a run is generated.  A scripted example is an ordinary test, on these machines if it needs them (tests/machines).
 
@@ -49,6 +51,7 @@ All of a run is generated.  A scripted example is an ordinary test, on these mac
     sessions.py    rights, subscriptions, WATCH, blocking and tracking, each against a small model
     operations.py  CONFIG SET, also of what changes replies; new passwords, pauses, restarts, backups and restores;
                    failovers and takeovers at bad moments; replaced nodes; moves of ranges of slots
+    other_servers.py  moves of slots in the protocols of Redis and Valkey
     faults.py      kills and power cuts, also in the middle of a turn; streams and files that end between two commands;
                    partitions, stalls, wrong clocks; a slow, full or failing disk, also during a start; no descriptors
 

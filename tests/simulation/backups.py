@@ -5,12 +5,19 @@ import shutil
 from contextlib import suppress
 from pathlib import Path
 
+from miniredis.data_folder.disk import Disk
 from miniredis.persistence.checkpoints.checkpoints import HOLD_OVERRIDDEN
+from miniredis.persistence.history.restore import write_folder
+from miniredis.persistence.history.timeline import Timeline
 from simulation.conversions import Conversion
 from simulation.mirror import stored_in
 from simulation.process import End
+from simulation.repairs import Repair
 from simulation.wire import Error, fields_of
-from simulation.world import OUTAGES, Cause
+from simulation.world import EPOCH_S, OUTAGES, Cause
+
+#: A turn of a server that no fault holds up ends within this time.
+TURN_S = 0.05
 
 
 async def loaded_by(spare, converts: bool = False) -> dict:
@@ -21,7 +28,9 @@ async def loaded_by(spare, converts: bool = False) -> dict:
     with spare.process.inspected():
         stored = {area: stored_in(spare, area) for area in spare.site.areas}
     if converts:
-        await Conversion(spare).run()
+        plan = spare.site.plan
+        is_repair = spare.engine.config.flag("appendonly") and spare.disk.chance.random() < plan.workload.repairs
+        await (Repair if is_repair else Conversion)(spare).run()
     spare.process.end(End.KILL)
     spare.disk.replace_with(None)
     return stored
@@ -49,6 +58,42 @@ async def back_up(site, chance) -> None:
         for area, moments in wanted.items():
             site.ledger.require_moment(stored[area], moments, f"The backup of {machine} is not whole")
         world.counts["checked backups"] += 1
+
+
+async def go_back(site, chance) -> None:
+    """Restore the start of a second from the history of a running server, perhaps from before a rewrite."""
+    world, machine = site.world, site.primary_of(chance.choice(site.areas))
+    if not machine.is_primary or machine.clock_set_s >= 0 or site.settings.get("aof-history-seconds", "0") == "0":
+        return
+    checker, began_s, second = machine.checker, world.now, int(world.now + 1.5)
+    await world.sleep(second - 0.2 - world.now)
+    site.last_event = world.now
+    await world.sleep(0.2 - TURN_S)
+    first = site.ledger.number
+    await world.sleep(2 * TURN_S)
+    last = site.ledger.number
+    for _ in range(chance.choice([0, 1, 2])):
+        await machine.call("BGREWRITEAOF")
+        await site.keep_busy(0.1)
+    await world.sleep(second + 1.3 - world.now)
+    is_changed = machine.checker is not checker or max(machine.changed_role_s, machine.clock_set_s) >= began_s
+    if is_changed or machine.had([Cause.DISK, Cause.STALL, Cause.STORAGE], began_s):
+        return
+    [manifest] = Path(machine.disk.folder, machine.engine.config.string("appenddirname")).glob("*.manifest")
+    timeline = Timeline(Disk(), str(manifest), EPOCH_S + int(world.now))
+    if (point := timeline.point_at(EPOCH_S + second)) is None:
+        is_struck = site.configured_s >= began_s - 1 or site.shard_had(machine, OUTAGES, began_s)
+        world.require(is_struck, f"The history of {machine} lacks a recent second: {timeline.problems}")
+        return
+    spare = site.new_spare()
+    spare.settings |= {"appenddirname": "appendonlydir", "appendfilename": "appendonly.aof"}
+    os.rmdir(spare.disk.folder)
+    write_folder(Disk(), point, spare.disk.folder, {}, lambda *_: None)
+    wanted, stored = checker.promises.since(first), await loaded_by(spare)
+    for area, moments in wanted.items():
+        then = [each for each in moments if each.number <= last]
+        site.ledger.require_moment(stored[area], then, f"The history of {machine} has other data for its second")
+    world.reach("an earlier second is restored")
 
 
 async def _has_finished(machine, *figures: str) -> bool:

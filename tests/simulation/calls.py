@@ -99,7 +99,9 @@ class Calls:
 
     def refused(self) -> list[bytes]:
         """The commands that this installation cannot run."""
-        return [b"RESTORE"] * ("renamed" in self.plan.features) + [b"MOVE"] * (self.plan.databases == 1)
+        features = self.plan.features
+        refused = [b"RESTORE"] * ("renamed" in features) + [b"BLESS"] * ("common-data" in features)
+        return refused + [b"MOVE"] * (self.plan.databases == 1)
 
     def words(self, kind: str, call) -> list[bytes]:
         """For a call of `repertoire`, on keys of this kind."""

@@ -19,7 +19,7 @@ from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from simulation import choices, cover, directives, scan
-from simulation.contents import DEFINITIONS, places_of
+from simulation.contents import DEFINITIONS, agree, places_of
 from simulation.duties import Duties
 from simulation.excuses import is_of_disk
 from simulation.mirror import Mirror, stored_in
@@ -376,6 +376,8 @@ class Checker:
             if ledger.number_of(place, mirror.state(place)) is None:
                 request.on_acknowledged.append(partial(ledger.report_loss, place, mirror.state(place), self.machine))
         before = ledger.number
+        served = [place for place in changed if self.site.area_of(place) in self.promises.trails]
+        old_states = {place: mirror.state(place) for place in served} if self.site.is_synchronous else {}
         mirror.enter_changes(changed)
         for place in named:
             number = ledger.number_of(place, mirror.state(place)) or 0
@@ -383,7 +385,8 @@ class Checker:
         if ledger.number > before:
             request.on_acknowledged.append(self.promises.of_write())
             request.change = ledger.number
-            if self.site.is_synchronous:
+            # If only expired items have gone, the server may have deleted them earlier, and has written nothing now.
+            if any(not agree(old, mirror.state(place), self.world.latest_ms) for place, old in old_states.items()):
                 request.on_acknowledged.append(partial(self._check_confirmed, request))
             self.site.changed_bytes += sum(len(word) + 16 for _, _, argv in calls for word in argv)
 

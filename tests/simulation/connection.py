@@ -114,7 +114,8 @@ class Connection(Protocol):
     def is_irreplaceable(self) -> bool:
         """Whether it gets pushed messages, or waits for a reply that is made in pieces."""
         verbs = [b" ".join(request.argv[:2]) for request in self.requests]
-        is_drawn = any(request.is_drawn for request in self.requests[self._answered :])
+        lost = [request for request in self.requests[: self._answered] if request.reply is LOST]
+        is_drawn = any(request.is_drawn for request in [*lost, *self.requests[self._answered :]])
         return is_drawn or any(b"SUBSCRIBE" in verb or verb == b"CLIENT TRACKING" for verb in verbs)
 
     def was_broken_early(self) -> bool:

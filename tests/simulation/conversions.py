@@ -26,13 +26,17 @@ class Conversion:
         self.states = machine.states()
         self.site.strike(Cause.STORAGE, machine)
 
-    async def run(self) -> None:
+    def steps(self) -> list:
+        """Each as often as it is to be chosen."""
         steps = [self.reload, self.move_folder]
         if self.machine.engine.config.flag("appendonly"):
             steps += [self.reload_log, self.do_without_log, self.change_format, self.leave_segments]
         else:
             steps += [self.begin_log]
-        step = self.chance.choice(steps + [self.damage] * 5 * bool(self.machine.store().segments))
+        return steps + [self.damage] * 5 * bool(self.machine.store().segments)
+
+    async def run(self) -> None:
+        step = self.chance.choice(self.steps())
         self.world.tell("operator", f"{step.__name__.replace('_', ' ')} on {self.machine}")
         self.world.counts[f"did {step.__name__}"] += 1
         await step()
@@ -48,15 +52,22 @@ class Conversion:
     async def settle(self) -> None:
         await self.site.demand(lambda: f"{self.machine} stays busy" * self.machine.is_saving(), 20)
 
-    async def restart(self, **settings: str) -> None:
+    async def stop(self) -> None:
         spare = self.machine
         await self.settle()
         await spare.call("SHUTDOWN")
         await self.site.demand(lambda: f"{spare} does not stop" * (spare.process.ending is not End.STOP), 20)
+
+    async def start(self, **settings: str) -> None:
+        spare = self.machine
         spare.settings |= {name.replace("_", "-"): value for name, value in settings.items()}
         spare.disk.sync_all()
         spare.start()
         await self.site.demand(lambda: f"{spare} does not start" * (not spare.is_ready), 20)
+
+    async def restart(self, **settings: str) -> None:
+        await self.stop()
+        await self.start(**settings)
         self.compare()
 
     def compare(self) -> None:

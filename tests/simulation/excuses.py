@@ -147,7 +147,7 @@ def _was_idle(case: Case) -> bool:
     return timeout_s > 0 and case.site.world.now - times[-1] > timeout_s
 
 
-@proves(rb"^(NOAUTH|WRONGPASS)")
+@proves(rb"^(NOAUTH|WRONGPASS|ERR Another node requires a password)")
 def _password_differed(case: Case) -> bool:
     if case.asks_shards():
         return case.anywhere(Cause.PASSWORD)
@@ -208,6 +208,8 @@ def _replicas_did_not_confirm(case: Case) -> bool:
     has_ended = (
         case.has_changed("history") or case.has_changed("is_replica") or case.was(lambda each: each.is_unconfirmed)
     )
+    # A replica gives up its held replies whenever its link begins anew.
+    has_ended = has_ended or case.machine.has_logged("Successful partial resynchronization", case.since_s)
     is_late = case.waited_s() * 1000 >= int(case.site.settings["sync-replication-timeout"])
     return (has_ended or is_late) and case.in_shard(*OUTAGES)
 

@@ -22,6 +22,7 @@ from simulation.contents import places_of, states_of
 from simulation.disk import SMALL_BYTES, Disk
 from simulation.invariants import broken_rule
 from simulation.ledger import Loss
+from simulation.merges import MergeWatch
 from simulation.process import End, Process
 from simulation.replication_invariants import Watch, mistakes_of_replication
 from simulation.story import shown
@@ -82,7 +83,7 @@ class Machine:
         #: The warnings in the log of its last process.
         self.warnings: list[str] = []
         #: Called after each turn.
-        self.on_turn: list = [Watch(self, mistakes_of_replication), Watch(self, mistakes_of_moves)]
+        self.on_turn: list = [Watch(self, mistakes_of_replication), Watch(self, mistakes_of_moves), MergeWatch(self)]
         self.is_ready = False
         self._pids = count(1000)
         self._turns = 0

@@ -11,7 +11,7 @@ from simulation.faults import cut_off, machine_at
 from simulation.machine import PORT
 from simulation.process import End
 from simulation.refusals import FIRST_BASE
-from simulation.resharding import drain, reshard
+from simulation.resharding import drain, move_by_keys, reshard
 from simulation.restores import restore_all, restore_one
 from simulation.world import OUTAGES, Cause
 
@@ -251,8 +251,9 @@ def operations_of(site) -> list:
     has_replicas = len(site.machines) > len(site.primaries())
     found = [configure, change_limit, change_password, pause, save, save, kill_clients, restart, backups.back_up]
     found += [try_policies] * ("maxmemory" in site.plan.features) + [work_off] * ("queue" in site.plan.kinds)
+    found += [backups.go_back] * ("log" in site.plan.features)
     found += [change_replies, backups.abort_backup] + [usurp] * (has_replicas and site.is_cluster)
     found += [promote, depose, replace_replica] * has_replicas + [hand_over] * 2 * (has_replicas and not site.sentinels)
     if not site.is_synchronous:
         found += [restore_one, restore_all] * (1 + site.is_cluster) + [switch_log] * ("log" in site.plan.features)
-    return found + ([reshard] * 12 + [drain] * (not site.is_synchronous)) * site.is_cluster
+    return found + ([reshard] * 11 + [move_by_keys] + [drain] * (not site.is_synchronous)) * site.is_cluster

@@ -37,11 +37,14 @@ FEATURES = {
     "small-disk": 0,
     "client-limits": 0,
     "guess": 0,
+    "common-data": 0,
 }
 DRAWN = [name for name, share in FEATURES.items() if share]
-#: Chance alone leaves rare features apart for hundreds of seeds.  So they form five groups, and the ten runs of the
-#: workload `anything` among 100 seeds each have another two of these.
+#: Chance alone leaves rare features apart for hundreds of seeds.  So they form five groups, and each of ten runs of the
+#: workload `anything` has another two of these.  100 seeds have more than ten such runs.
 MEETINGS = [{"log", *first, *second} for first, second in combinations([DRAWN[at::5] for at in range(5)], 2)]
+#: The kinds of data that both Redis and Valkey can take.  The members of a set may have expiries, which they lack.
+COMMON_KINDS = ["string", "list", "hash", "sorted_set", "bitmap", "hyperloglog", "geo"]
 #: The memory of clients, scripts and empty indexes.
 IDLE_BYTES = 60_000
 USERS = [
@@ -71,7 +74,8 @@ class Plan:
         self.features = (self.features - {*workload.without.split()}) | {*workload.features.split()}
         if "log" not in self.features:
             self.features -= {"checkpoints", "hot-memory", "maxdisk"}
-        self.kinds = chance.sample(KINDS, chance.choice([1, 2] if workload.kinds else [2, 4, 8, len(KINDS)]))
+        kinds = COMMON_KINDS if "common-data" in self.features else KINDS
+        self.kinds = chance.sample(kinds, chance.choice([1, 2] if workload.kinds else [2, 4, 8, len(KINDS)]))
         self.kinds += workload.kinds.split() or [
             each for each in ("doc", "doc", "stream", "queue") if chance.random() < 0.3
         ]

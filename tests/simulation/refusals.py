@@ -17,6 +17,7 @@ UNFINISHED = rb"\nstate\r\n.*\n(?!success|completed|failed|cancel)"
 SHOWN_STATES = {
     b"Background save already": b"rdb_bgsave_in_progress:1",
     b"rewriting already in progress": b"aof_rewrite_in_progress:1",
+    b"segments of the log are being loaded": b"\nloading:1",
     b"Another child process": b"aof_rewrite_in_progress:1|snapshotting|wait_bgsave|send_bulk",
     b"No backup to (abort|clean up): its state is": b"state\r\n(.*\r\n)?(idle|sealed|failed)",
     b"No backup to seal: its state is": b"state\r\n(.*\r\n)?(idle|pending|snapshotting)",

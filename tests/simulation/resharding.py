@@ -14,20 +14,30 @@ from simulation.world import OUTAGES, Cause
 MOVE_S = 3.0
 #: The same with hot-memory, where the target may wait for a checkpoint after every few keys.
 MOVE_ON_DISK_S = 9.0
+#: A move gets its time again so often, if keys have arrived meanwhile or the target has waited for checkpoints.
+MAX_EXTENSIONS = 4
 #: A range has so many slots on each side of its middle.  Around the slot of `a` that includes the sparse ones.
 NEIGHBOURS = 140
 
 
-async def reshard(site, chance) -> None:
+async def reshard(site, chance, ways=None) -> None:
     """The same slot often moves again, alone or in a range, and clients crowd on it as the move begins."""
     slots = [key_slot(tag.encode()) for tag in site.tags]
-    await move_slot(site, chance, chance.choice([*slots, key_slot(b"a"), *[site.moved_slot] * 4]))
+    await move_slot(site, chance, chance.choice([*slots, key_slot(b"a"), *[site.moved_slot] * 4]), ways)
 
 
-async def move_slot(site, chance, slot: int) -> None:
+async def move_by_keys(site, chance) -> None:
+    await reshard(site, chance, [_by_keys])
+
+
+async def move_range(site, chance) -> None:
+    await reshard(site, chance, [_by_source, _by_target])
+
+
+async def move_slot(site, chance, slot: int, ways=None) -> None:
     site.moved_slot, site.busy_tag = slot, next(tag for tag in site.tags if key_slot(tag.encode()) == slot)
     site.world.at(site.world.now + 30 * site.network.delay_s + 0.01, setattr, site, "busy_tag", "")
-    way, slots = chance.choice([_by_keys, _by_keys, _by_source, _by_source, _by_target]), {slot}
+    way, slots = chance.choice(ways or [_by_keys, _by_keys, _by_source, _by_source, _by_target]), {slot}
     if way is not _by_keys and chance.random() < 0.7:
         for middle in (slot, chance.choice(site.areas)):
             slots |= {*range(middle - NEIGHBOURS, middle + NEIGHBOURS)}
@@ -106,7 +116,18 @@ async def _see_through(site, areas: list[int], source, target, began_s: float) -
         site.last_event = max(site.last_event, world.now - 0.1)
         return f"the slots {areas} do not move"
 
-    if text := await world.until(problem, MOVE_ON_DISK_S if "hot-memory" in site.plan.features else MOVE_S):
+    def progress() -> tuple:
+        if not target.is_ready:
+            return ()
+        keys = sum(each.slots.count(area) for each in target.engine.keyspace.databases if each.size() for area in areas)
+        return keys, target.info("stats", "persistence").get("disk_delayed_writes")
+
+    for _ in range(MAX_EXTENSIONS + 1):
+        before = progress()
+        text = await world.until(problem, MOVE_ON_DISK_S if "hot-memory" in site.plan.features else MOVE_S)
+        if not text or progress() == before:
+            break
+    if text:
         world.fail(f"No progress: {text}: {(await source.call('CLUSTER', 'GETSLOTMIGRATIONS'))[:1]}")
     world.counts["moves"] += site.owners_of(areas[0]) == [target]
 

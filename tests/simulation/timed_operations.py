@@ -145,7 +145,8 @@ async def stop_before_replica(site, chance) -> None:
         return
     process, stall = primary.process, site.world.spawn(stall_machine(site, replica, 0.7))
     await site.world.sleep(0.05)
-    tag = next(tag for tag in site.tags if primary in site.owners_of(site.area_of((0, f"{{{tag}}}".encode()))))
+    tags = site.tags + site.sparse_tags
+    tag = next(tag for tag in tags if primary in site.owners_of(site.area_of((0, f"{{{tag}}}".encode()))))
     if not isinstance(await primary.call("SET", f"{{{tag}}}last", "word"), Error):
         site.strike(Cause.RESTART, primary)
         process.post(partial(primary.server.handle_signal, signal.SIGTERM))

@@ -15,7 +15,7 @@ from miniredis.persistence.history.keeper import NO_HISTORY
 from miniredis.persistence.index_files import INDEX_FILE
 from miniredis.persistence.live_log import REWRITE
 from miniredis.persistence.snapshots import SNAPSHOT
-from simulation import backups, boundaries, faults, operations, source, system, timed_operations
+from simulation import backups, boundaries, faults, merges, operations, other_servers, source, system, timed_operations
 from simulation.audit import audit
 from simulation.calls import KINDS, repertoire
 from simulation.faults import LONG_WORK, faults_of, machine_at
@@ -29,7 +29,7 @@ from simulation.workload_clients import clients_of
 from simulation.world import Cause
 
 #: The modules of the operations and faults.
-ACTIONS = backups, boundaries, faults, operations, timed_operations
+ACTIONS = backups, boundaries, faults, operations, other_servers, timed_operations
 #: The problems of a failed command, which nothing but the operator tries again.
 REMEDIES = [(NOT_REWRITTEN, "CONFIG REWRITE"), (SNAPSHOT, "BGSAVE"), (REWRITE, "BGREWRITEAOF"), (INDEX_FILE, "SAVE")]
 
@@ -50,6 +50,8 @@ def simulate(world, installation: str | None = None, actions=(), workloads=()) -
     plan = Plan(world, installation, workloads)
     world.tell("plan", str(plan))
     plan.set_constants()
+    if "tiny" in plan.features and not plan.features & {"maxdisk", "small-disk"}:  # a merge may then need more room
+        merges.draw_segments(world.chance("merges"))
     system.install(world)
     source.listeners.append(lambda mark: (mark == source.PLANT or not world.is_observing) and world.reach(mark))
     site = (ClusterSite if "cluster" in plan.installation else Site)(world, plan)
@@ -90,6 +92,7 @@ async def _story(site, actions) -> None:
     for coroutine in [_supervise(site), *[client.run() for client in site.clients]]:
         world.spawn(coroutine)
     possible = operations_of(site) + timed_operations.operations_of(site) + boundaries.operations_of(site)
+    possible += other_servers.operations_of(site)
     planned, faults = (
         _deck_of(_some_of(each, actions, site.plan.workload, chance), chance) for each in (possible, faults_of(site))
     )

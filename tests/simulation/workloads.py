@@ -40,6 +40,8 @@ class Workload:
     slowness: float = 1
     #: The share of the audits that convert their copy of a log (conversions.py).
     conversions: float = 0.3
+    #: The share of those conversions that damage the files and repair them (repairs.py).
+    repairs: float = 0.3
     #: A pattern of the marks that it is made to reach.
     marks: str = "^$"
 
@@ -311,8 +313,57 @@ WORKLOADS["guessed-workers"] = replace(
     settings="hot-memory=40000; maxdisk=160000; maxmemory-policy=noeviction; rdbcompression=yes|no",
     clients="Writer Consumer Producer",
 )
+WORKLOADS["repairs"] = replace(
+    WORKLOADS["pages"],
+    installations="single",
+    kinds="list stream queue hash",
+    settings=f"{WORKLOADS['pages'].settings}; aof-history-seconds=3|100",
+    actions="go_back go_back save restart cut_power",
+    rounds=3,
+    operations=(1, 2),
+    faults=0.3,
+    load_s=0.2,
+    conversions=1,
+    repairs=1,
+    marks="a repair|earlier second",
+)
+WORKLOADS["moving-pages"] = replace(
+    WORKLOADS["pages"],
+    installations="cluster",
+    actions="move_by_keys move_by_keys reshard disturb_move",
+    operations=(2, 3),
+    faults=0.3,
+    load_s=0.2,
+    slowness=2,
+    conversions=0.3,
+    marks="a long queue",
+)
+WORKLOADS["restored-shards"] = replace(
+    WORKLOADS["moves"],
+    installations="cluster",
+    features="log",
+    without=f"{LIMITS} flushes hot-memory",
+    actions="restore_after_move restore_after_move restore_after_move restore_one restore_all reshard",
+    operations=(2, 3),
+    slowness=3,
+    marks="census",
+)
+WORKLOADS["other-servers"] = Workload(
+    "cluster",
+    features="common-data",
+    without=f"{LIMITS} sessions renamed defects",
+    kinds="string hash",
+    constants="slot_form.SMALL_BYTES=16|200|65536",
+    clients="SparseWriter",
+    actions="move_as_other_server",
+    other_actions=0,
+    operations=(3,),
+    faults=0,
+    slowness=2,
+    marks="protocol of",
+)
 #: A seed has the workload at its remainder, if that workload has its installation.
-ORDER = [*WORKLOADS, "anything"]
+ORDER = [*WORKLOADS, "anything", "anything"]
 
 
 def may_reach(workload: Workload, mark: str) -> bool:

@@ -89,6 +89,7 @@ class QueueTransfer(CommandSink):
         if database.generation != generation or not database.table.contains(key):
             await self._call(b"DEL", staging)
             return False
+        # rare: a long queue moves in pieces
         await self._rename(replaces)
         return True
 

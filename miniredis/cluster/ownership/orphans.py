@@ -138,6 +138,7 @@ class Orphans:
                 self._is_asking, self._since_ms = False, world.now_ms()
                 self._conclude(suspects & self._find_suspects() if world.term() == term else 0, replies)
 
+        # rare: a node takes a census
         self._is_asking = bool(nodes)
         for node in nodes:
             self.ownership.participant.ping(node)
