@@ -66,10 +66,13 @@ class DataFiles:
         """The directives for files that are newer than all that a start would load, unless `chosen` rules them out."""
         logs = [] if chosen.keys() & {"appendfilename", "appenddirname", "appendonly"} else self.manifests()
         snapshots = [] if "dbfilename" in chosen else self.snapshots()
-        snapshots = [path for path in snapshots if _head(path) != _head(self.snapshot)]  # not its copies
+        snapshots = [path for path in snapshots if _head(path) != _head(self.snapshot)]  # copies do not count
         # A copy of the log has later file times too, but no later base.  A base of commands has no time.
         own_base_s = _base_s(self.manifest)
         copies = [path for path in logs if 0 < _base_s(path) < own_base_s or _is_continued(path, self.manifest)]
+        # The manual's way to restore a snapshot renames the folder of the log like this.
+        set_aside = os.path.dirname(self.manifest) + ".old"
+        copies += [path for path in logs if path.startswith(set_aside) and self.would_load()]
         logs = [path for path in logs if path not in copies or _is_written(path)]
         # A server with a log writes a snapshot when it stops, so a snapshot counts only where there is no log.
         newest_log = max(logs, key=_log_time, default=self.manifest)

@@ -489,3 +489,28 @@ def test_a_descriptor_that_a_fork_has_kept_is_no_other_program(tmp_path):
     with open(path, "ab"):
         assert written() == path
     assert written() == ""
+
+
+@pytest.mark.parametrize("name", SERVERS)
+def test_a_folder_with_a_restored_snapshot_is_read_before_its_server_starts(run, start, tmp_path, name):
+    process, _, client = start(name, *LOG)
+    fill(client)
+    client.save()
+    snapshot = ((folder := tmp_path / "data") / "dump.rdb").read_bytes()
+    client.flushall()
+    stop(process)
+    (folder / "appendonlydir").rename(folder / "appendonlydir.old")
+    for path in (folder / "appendonlydir.old").iterdir():
+        os.utime(path, (path.stat().st_mtime + 5,) * 2)
+    (folder / "dump.rdb").write_bytes(snapshot)
+    assert run("shell", folder, "dbsize")[:2] == (0, f"{KEYS}\n")
+
+
+def test_a_write_of_the_shell_does_not_hide_the_data_under_other_names(run, start, tmp_path):
+    process, _, client = start("miniredis", "--dbfilename", "shop.rdb")
+    client.set("orders", 41)
+    client.save()
+    stop(process)
+    status, _, errors = run("shell", folder := tmp_path / "data", "incr", "orders")
+    assert (status, "--with dbfilename shop.rdb" in errors) == (1, True)
+    assert run("shell", "--with", "dbfilename", "shop.rdb", folder, "incr", "orders")[:2] == (0, "42\n")

@@ -327,3 +327,18 @@ def test_nodes_with_a_password_form_a_cluster() -> None:
 def test_the_parent_uses_renamed_commands_and_the_port_of_the_bus() -> None:
     access = access_of(config_of(b"rename-command cluster c2\ncluster-port 9000"))
     assert (access.renamed, access.bus_port) == ({b"CLUSTER": b"c2"}, 9000)
+
+
+def test_another_server_on_the_port_of_a_node_is_not_taken_for_that_node(monkeypatch, tmp_path):
+    (tmp_path / "8003").mkdir()
+    (tmp_path / "8003" / "port").write_text("8003\n")  # from an earlier run
+    parent, reactor = local(monkeypatch, tmp_path)
+    asked = []
+    monkeypatch.setattr(Forming, "reach", lambda forming: asked.append(forming) or Deferred())
+    parent.startService()
+    for port in parent.ports():
+        reactor.pump([0.05] * 5)
+        assert not asked
+        (tmp_path / str(port) / "port").write_text(f"{port}\n")
+    reactor.pump([0.05] * 5)
+    assert len(asked) == 1

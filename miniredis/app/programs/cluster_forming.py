@@ -96,7 +96,8 @@ class Forming:
             for number, port in enumerate(self.ports):
                 known = yield self.ask(number, b"CLUSTER", b"NODES")
                 count = max(count, known.count(b"\n"))
-                if known.count(b"\n") == 1 and known.endswith(b"connected\n"):  # no slots follow that word
+                # A node with slots lists them after the word `connected`.
+                if known.count(b"\n") == 1 and known.endswith(b"connected\n"):
                     new.append(port)
             if new == self.ports:
                 yield self._meet()

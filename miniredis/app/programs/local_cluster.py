@@ -26,7 +26,7 @@ from miniredis import operating_system
 from miniredis.app.configuration.password_files import read_password
 from miniredis.app.log import ServerLog
 from miniredis.app.process import open_log_file
-from miniredis.app.programs.cluster_forming import ANSWER_S, Access, Forming
+from miniredis.app.programs.cluster_forming import ANSWER_S, Access, Forming, FormingFailed
 from miniredis.app.programs.options import Start, fatal, find_files
 from miniredis.app.users import user_lines
 from miniredis.cluster.migration.link import ReactorLinks
@@ -46,6 +46,8 @@ START_TRIES: Final = 600
 #: The log file of a node in its folder, and how many of its last lines are shown when the node exits.
 LOG: Final = "log"
 LAST_LINES: Final = 10
+#: A node writes this file once it has its port.  Until then another server may answer there.
+PORT_FILE: Final = "port"
 RUN_NODE: Final = "from miniredis.app.main import run_node; run_node()"
 #: Directives that the nodes do not get; the lines of an `include` are part of the configuration already.
 OF_PARENT: Final = (
@@ -230,6 +232,9 @@ class LocalCluster(Service):
         with open(path, "wb") as file:
             file.write(text)
         words = [path, "--port", str(port), "--cluster-enabled", "yes", "--dir", folder, "--logfile", LOG]
+        with suppress(FileNotFoundError):
+            os.unlink(os.path.join(folder, PORT_FILE))
+        words += ["--port-file", PORT_FILE]
         for name in FURTHER_PORTS:
             if self.config.int(name):
                 words += [f"--{name}", str(self.config.int(name) + len(self.nodes))]
@@ -263,7 +268,10 @@ class LocalCluster(Service):
             else:
                 self._give_up(failure.getErrorMessage())
 
-        forming.reach().addCallbacks(lambda _: self._form(forming), failed)
+        if late := [node for node in self.nodes if not os.path.exists(os.path.join(node.folder, PORT_FILE))]:
+            failed(Failure(FormingFailed(f"port {late[0].port}: no server listens there")))
+        else:
+            forming.reach().addCallbacks(lambda _: self._form(forming), failed)
 
     def _form(self, forming: Forming) -> None:
         if not self._stopping:

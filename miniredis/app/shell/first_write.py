@@ -130,9 +130,11 @@ class FirstWriteConnection(Connection):
     def _go_to_folder(self) -> None:
         now = argument_of(self._argument.path, self._directives)
         replace(now, name=self._argument.name).demand_unused()
-        if self._problem and now.files(self._directives).has_rival_snapshot():  # a write would choose one of them
-            raise ArgumentError(self._problem)
-        if self._argument.is_ambiguous and self._argument.name.count(".") > 1:  # unlike notes.local
+        files = now.files(self._directives)
+        if self._problem and (files.has_rival_snapshot() or files.newer_names(chosen=self._directives)):
+            raise ArgumentError(self._problem)  # a write would choose between the two sets of data for good
+        # A name with one dot, such as notes.local, may be a folder.
+        if self._argument.is_ambiguous and self._argument.name.count(".") > 1:
             raise ArgumentError(self._argument.absence())
         news, earlier = now.news_of_write(self._directives), list(self._earlier)
         has_missed = self._is_opened_meanwhile() and any(words and words[0].lower() == b"watch" for words in earlier)
