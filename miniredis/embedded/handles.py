@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import sys
 from collections.abc import Callable
@@ -108,6 +109,8 @@ class Handle:
 
         Only for systems with Unix sockets.  Raises `OpenError`.
         """
+        if self.membership.inherited_url and _is_forbidden(self.membership.folder.path):
+            return self.membership.inherited_url  # a worker that has dropped its rights cannot join, but can connect
         port = self.membership.served_port() or self._open_port()
         if not port.is_reachable():
             cause = "its port is in the network of another container; db.url works here"
@@ -174,7 +177,10 @@ def _after_fork() -> None:
 
 
 def _start_worker() -> None:
-    """The master of uWSGI has no thread, so each worker watches the server, even one that uses only a URL."""
+    """Start the watchers in a new worker of uWSGI.
+
+    The master of uWSGI has no thread, so each worker watches the server, even one that uses only a URL.
+    """
     for membership in list(_memberships.values()):
         _tend_in_background(membership)
 
@@ -185,3 +191,12 @@ _memberships: Final[dict[str, Membership]] = {}
 _exit: Final = Exit(_memberships)
 after_fork_in_child(_after_fork)
 uwsgi_host.after_fork_of_worker(_start_worker)
+
+
+def _is_forbidden(folder: str) -> bool:
+    """Whether this process lacks the right to enter a folder."""
+    try:
+        os.stat(os.path.join(folder, os.curdir))
+    except OSError as problem:
+        return isinstance(problem, PermissionError)
+    return False

@@ -97,6 +97,8 @@ class Membership:
         #: The use whose `join` is under way.
         self._joining: Use | None = None
         self._tcp_port: TcpPort | None = None
+        #: The URL of the port that the parent of this process had when it forked.
+        self.inherited_url = ""
         self._watcher: Watcher | None = None
         self._claims = Claims()
         #: The uses that have ended without a call of `leave`.
@@ -194,6 +196,8 @@ class Membership:
         self._forget_threads()
         if self.state in (State.SERVED, State.FAILED):
             self._become(State.CONNECTING)
+        if (port := self.served_port()) is not None:
+            self.inherited_url = port.url()
         self._set_connection(None)
         self._close_port()
 

@@ -64,6 +64,15 @@ def join(handle: Handle, name: str, directives: Directives, readonly: bool) -> N
             raise OpenError(name, cause_of(problem)) from problem
 
 
+def _modules_beside(source: str, directives: Directives) -> Directives:
+    """`loadmodule` with absolute paths.  A relative one is meant for the folder `source`, not for its copy."""
+    lines = [list(words) for words in directives.get("loadmodule", [])]
+    for words in lines:
+        if words and os.path.isfile(path := os.path.join(source, words[0])):
+            words[0] = path
+    return {"loadmodule": lines} if lines else {}
+
+
 def _join_temporary(handle: Handle, name: str, directives: Directives, starts: int = 0) -> None:
     folder = Folder(os.path.realpath(mkdtemp(prefix="miniredis-")))
     try:
@@ -75,7 +84,7 @@ def _join_temporary(handle: Handle, name: str, directives: Directives, starts: i
             defaults["appendonly"] = [["no"]]
         else:
             folder.set_purpose(Purpose.READING)
-            directives = directives | names_with_data(name, directives)
+            directives = directives | names_with_data(name, directives) | _modules_beside(name, directives)
             defaults |= copy_data(name, folder.path, directives, may_refer=starts < STARTS_WITH_LINKS)
         handle.join(folder, folder.purpose(), {**defaults, **directives})
     except BaseException as problem:

@@ -285,3 +285,11 @@ def test_git_does_not_convert_the_line_ends_of_a_folder(temporary: Path) -> None
     logs = [path for path in Path("project").rglob("*.aof") if path.is_file()]
     assert any("history" in str(path) for path in logs)
     assert all(path.read_bytes() == Path("clone", *path.parts[1:]).read_bytes() for path in logs)
+
+
+@pytest.mark.slow
+def test_a_read_only_copy_finds_a_module_by_its_path_from_the_folder(tmp_path):
+    (tmp_path / "shop.py").write_text("from miniredis.modules.api import Module\nmodule = Module('shop', 1)\n")
+    miniredis.open(tmp_path / "data", loadmodule="../shop.py").close()
+    with miniredis.open(tmp_path / "data", loadmodule="../shop.py", readonly=True) as db:
+        assert "shop" in str(db.client().module_list())

@@ -311,3 +311,22 @@ sys.exit(os.wait()[1])
 def test_an_idle_child_counts_as_a_user_and_does_not_block_the_port(tmp_path: Path, first: str) -> None:
     assert output_of(FORKED_WITH_A_URL, tmp_path, first) == "b'1'\n"
     assert not is_served(tmp_path)
+
+
+FORKED_WITHOUT_RIGHTS = """
+import os, sys, miniredis, redis
+db = miniredis.open(sys.argv[1])
+redis.from_url(db.tcp_url).set("key", 1)
+if not os.fork():
+    os.setuid(65534) if os.getuid() == 0 else os.chmod(sys.argv[1], 0)
+    print(redis.from_url(db.tcp_url).incr("key"), redis.from_url(db.tcp_url).incr("key"), flush=True)
+    if os.getuid() != 65534:
+        os.chmod(sys.argv[1], 0o700)
+    os._exit(0)
+sys.exit(os.wait()[1])
+"""
+
+
+@pytest.mark.slow
+def test_a_child_that_has_dropped_its_rights_keeps_the_url(tmp_path: Path) -> None:
+    assert output_of(FORKED_WITHOUT_RIGHTS, tmp_path / "data") == "2 3\n"
