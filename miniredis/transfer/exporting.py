@@ -140,18 +140,22 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def _write_file(path: str, write: Callable[[IO[bytes]], object], mark: bytes) -> None:
-    """The file appears only when it is complete."""
-    part = f"{path}.{os.getpid()}.part"
+    """A file appears only when it is complete.  A link stays a link, and a pipe or a device is written to."""
+    is_stream = path == "-" or (os.path.exists(path) and not os.path.isfile(path))
+    target = os.path.realpath(path)
+    part = f"{target}.{os.getpid()}.part"
     try:
         with ExitStack() as stack:
-            data: IO[bytes] = sys.stdout.buffer if path == "-" else stack.enter_context(open(part, "xb"))
+            data: IO[bytes] = sys.stdout.buffer
+            if path != "-":
+                data = stack.enter_context(open(path if is_stream else part, "wb" if is_stream else "xb"))
             if compression := COMPRESSIONS.get(Path(path).suffix.lower()):
                 data = stack.enter_context(compression.open(data, "wb"))
             data.write(mark)
             write(data)
             data.flush()
-        if path != "-":
-            replace_file(part, path)
+        if not is_stream:
+            replace_file(part, target)
     finally:
         if os.path.exists(part):
             os.unlink(part)

@@ -431,7 +431,8 @@ class Import:
         own, stored = self._key_column, key_columns(database, self._prefix)
         others = set() if own in stored else stored
         is_guessed = own is not None and self._options.key is None
-        for column in sorted(others) if is_guessed else id_columns(others):  # a rank may equal the key by chance
+        # A rank may equal the key by chance, so a column that the user has named yields only to one of IDs.
+        for column in sorted(others) if self._options.key is None else id_columns(others):
             numbers = map(str, count(1))
             for (_, records), ids in self._source.batches(Findings(), self._shaper.is_json, own):
                 for record, name in zip(records, ids if own else numbers, strict=False):

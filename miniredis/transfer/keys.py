@@ -7,6 +7,7 @@ whether the file's records would get the keys of others.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import islice, pairwise
@@ -93,8 +94,11 @@ def other_id(stored: Record, column: str, *ids: object) -> str | None:
     value = value_of(stored, column)
     if value is None:
         value = next((each for name, each in stored.items() if name.lower() == column.lower()), None)
+    if isinstance(value, dict) and "$oid" in value:  # MongoDB's tables have this ID as a plain text
+        value = value["$oid"]
     if value is None or value == "":
         return None
+    ids = *ids, *[re.sub(r"(?<=\d)[,.' ](?=\d{3}(\D|$))", "", str(each)) for each in ids]  # the key 1,001 of 1001
     for each in ids:
         with suppress(ValueError, TypeError):  # a JSON document keeps a number, not its digits
             if not isinstance(value, str) and float(value) == float(str(each)):

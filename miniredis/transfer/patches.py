@@ -49,8 +49,9 @@ class Patcher:
             splits = self._fixed.get(name, Type.TAG) is Type.TAG and (field is None or field.type in ("TAG", "NUMERIC"))
             if member not in holder:
                 path = self._indexed_path(name, stored) or path
-            if old is None:
-                if field and field.place == (*path, None) and may_change:
+            is_list_of_index = field is not None and field.place == (*path, None)
+            if old is None or (old == [] and is_list_of_index):  # only the index knows the type of the elements
+                if field and is_list_of_index and may_change:
                     value = _like([Number(0)] if field.type == "NUMERIC" else [], value, cell, splits)
             elif may_change:
                 typed = _like(old, value, cell, splits)

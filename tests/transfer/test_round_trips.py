@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import os
 import struct
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+
+from miniredis.transfer import exporting
 
 FORMATS = ["csv", "tsv", "jsonl", "json", "xlsx", "parquet"]
 TABLES = {"csv", "tsv", "xlsx"}
@@ -137,3 +140,14 @@ def test_vectors_return_with_the_same_bytes_into_their_index(desk, form, vector_
     desk.client.delete("shop:a")
     assert desk.load(written) == 0, desk.output
     assert desk.raw.hget("shop:a", "v") == blob
+
+
+def test_an_export_writes_through_a_link_and_into_a_pipe(desk):
+    desk.load("id,name\n1,ann\n")
+    (desk.folder / "link.csv").symlink_to("real.csv")
+    text = desk.export("link.csv")
+    assert (desk.folder / "link.csv").is_symlink() and b"ann" in text
+    os.mkfifo(pipe := desk.folder / "pipe.csv")
+    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
+        assert desk.run(exporting, "pipe.csv", "--prefix", "shop:", "--force") == 0
+        assert (pipe.is_fifo(), reader.read()) == (True, text)

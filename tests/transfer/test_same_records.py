@@ -235,3 +235,27 @@ def test_the_export_of_an_import_needs_no_command(desk, form):
     desk.load(PRODUCTS, "--index")
     desk.export(f"shop.{form}", "--force")
     assert desk.output == "Wrote 3 records.\n"
+
+
+def test_row_numbers_do_not_update_records_whose_keys_come_from_a_column(desk):
+    desk.load("artno,price\n1,1\n2,2\n4,400\n5,5\n6,6\n", "--key", "artno")
+    assert desk.load("artno,price\n1,1\n2,2\n4,440\n5,5\n6,6\n", "--update", "--row-keys") == 2
+    assert "--key artno" in desk.output and desk.hashes()["shop:4"]["price"] == "400"
+
+
+def test_an_empty_list_takes_the_type_that_its_index_reads(desk):
+    desk.load('{"id": 1, "sizes": [36]}\n{"id": 2, "sizes": []}\n', "--index", name="shop.jsonl")
+    assert desk.load("id,sizes\n2,42\n", "--update") == 0
+    assert desk.documents()["shop:2"]["sizes"] == [42]
+
+
+def test_ids_with_thousands_separators_do_not_stop_an_update_that_only_adds(desk):
+    desk.load('id,name\n"1,001",a\n"1,002",b\n', "--decimal", "point")
+    assert desk.load('id,name\n"1,003",c\n', "--update", "--decimal", "point") == 0, desk.output
+    assert len(desk.hashes()) == 3
+
+
+def test_a_table_updates_a_document_of_mongodb_by_its_id(desk):
+    desk.load('{"_id": {"$oid": "65a1b2c3d4e5f60718293a4b"}, "n": 1}\n', name="shop.jsonl")
+    assert desk.load("_id,n\n65a1b2c3d4e5f60718293a4b,2\n", "--update", "--as", "json") == 0, desk.output
+    assert [each["n"] for each in desk.documents().values()] == [2]
