@@ -99,7 +99,7 @@ class BenchmarkOptions(Options):
             host, colon, port = self["compare"].rpartition(":")
             if not colon or not host or not port.isdigit():
                 raise UsageError("--compare takes HOST:PORT")
-        for option in ("json", "plot"):  # now, so that no run is lost
+        for option in ("json", "plot"):  # a mistake here must not cost a finished run
             path = Path(self[option])
             if self[option] and (path.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK)):
                 raise UsageError(f"--{option}: {path} cannot be written; name a file in a folder that exists")

@@ -259,7 +259,10 @@ class EngineEnvironment(Environment):
             self._adopt_shard_id(node.shard_id)
 
     def _adopt_shard_id(self, shard_id: bytes) -> None:
-        """Redis tells its shard ID only after the handshake, so a replica may have begun to follow under another."""
+        """Give this node the shard ID of its primary.
+
+        Redis tells its shard ID only after the handshake, so a replica may have begun to follow under another.
+        """
         view = self.view
         if view is not None and view.myself.shard_id != shard_id:
             view.myself.shard_id = shard_id

@@ -80,7 +80,7 @@ def new_backup(target: str) -> Iterator[str]:
 
 
 def _remove(unfinished: str) -> None:
-    """The server may still be adding files, so the folder first loses the name that the server knows."""
+    """Delete an unfinished backup.  It is renamed first, because the server may still be adding files."""
     with suppress(OSError):
         Disk().rename(unfinished, other := unfinished + UNFINISHED)
         unfinished = other

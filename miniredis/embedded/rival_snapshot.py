@@ -23,7 +23,7 @@ KEYS_AT_ONCE: Final = 500
 
 
 def reading_keywords(argument: Argument, directives: Directives, may_be_old: bool = False) -> dict[str, Any]:
-    """Those with which a copy of the folder has its present data.  Raises `ArgumentError`, `OpenError`, `OSError`.
+    """The keywords that give a copy of the folder its present data.  Raises `ArgumentError`, `OpenError`, `OSError`.
 
     `may_be_old` accepts the last snapshot of a server that has later writes only in its memory.
     """

@@ -150,7 +150,7 @@ def run_shielded(step: Callable[[], T]) -> T:
 
 
 def _resume_collector() -> None:
-    """The thread that has paused it does not exist in a forked child."""
+    """Resume the garbage collector in a forked child, which lacks the thread that has paused it."""
     if _pausing:
         _pausing.clear()
         gc.enable()

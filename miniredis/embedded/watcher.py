@@ -105,7 +105,7 @@ class Watcher:
                     return
                 try:
                     threads.run_unattended(self._on_wake)
-                except Exception as problem:  # such as that of a test's mock, which the next attempt may not meet
+                except Exception as problem:  # a test's mock may have raised it, and may be gone at the next attempt
                     threads.warn_later(f"The server of a database could not be looked after: {problem!r}")
                     _sleep([self._alarm], BACKOFF_S[-1])
         finally:

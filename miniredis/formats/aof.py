@@ -154,7 +154,7 @@ class AofReader:
         self.note: bytes = b""
         #: The text of the last position annotation.
         self.sync_position: bytes = b""
-        #: That of the last annotation on `HAS_DATA_FIELD`.
+        #: The value of the last annotation on `HAS_DATA_FIELD`.
         self.has_data: bytes = b""
         #: The text is damaged from the next record on; all events returned so far are correct.
         self.is_damaged: bool = False

@@ -157,7 +157,10 @@ def guess_manifest(prefix: bytes, files: list[bytes], most_increments: int = 1) 
 
 
 def without_replaced(prefix: bytes, files: list[bytes]) -> list[bytes]:
-    """A rewrite writes its base last.  So beside two bases and two increments, it had finished but for the manifest."""
+    """These names without the older base and increment, if a rewrite has replaced those.
+
+    A rewrite writes its base last.  So beside two bases and two increments, it had finished but for the manifest.
+    """
     older: list[bytes] = []
     for kind in (rb"base\.(?:rdb|aof)", rb"incr\.aof"):
         pattern = re.compile(re.escape(prefix) + rb"\.([1-9][0-9]{0,17})\." + kind)

@@ -137,7 +137,10 @@ class Startup:
             engine.config.follow(["hot-memory", "save"], self.snapshots.warn_if_not_kept)
 
     def _is_saved_by_redis(self, snapshot: str) -> bool:
-        """Then the next snapshot keeps the file under another name, as it does with each later one of that server."""
+        """Whether a running Redis may save to this file too; that is logged.
+
+        Then the next snapshot keeps the file under another name, as it does with each later one of that server.
+        """
         if self.files.lock is None or (other := Folder(os.path.dirname(snapshot) or ".").running_redis()) is None:
             return False
         advice = "Give each server its own dir or dbfilename"

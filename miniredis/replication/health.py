@@ -69,7 +69,10 @@ class ReplicationHealth:
             yield Finding(kinds.REPLICA_DIFFERS, "evictions", "This replica has evicted keys of its primary", remedy)
 
     def does_its_data_fit_its_limit(self, facts: dict[str, str]) -> Iterator[Finding]:
-        """One large write can take a primary past its limit too.  Then this replica is no worse than its primary."""
+        """Find a replica that is far above a limit that its primary keeps.
+
+        One large write can take a primary past its limit too.  Then this replica is no worse than its primary.
+        """
         engine = self.engine
         if facts or not engine.role.is_replica:  # the last facts stay while the primary is down
             self._primary_facts = facts
@@ -148,7 +151,10 @@ class ReplicationHealth:
         return [each for each in replicas if each.has_acked and 0 < each.announced_port < 1 << 16]
 
     def has_each_replica_its_own_address(self) -> Iterator[Finding]:
-        """The old connection of a replica that has reconnected may linger, but is silent."""
+        """Find an address that several replicas announce.  Silent replicas do not count.
+
+        The old connection of a replica that has reconnected may linger, but is silent.
+        """
         now_ms = self.replication.primary.now_ms()
         names = [each.name() for each in self._successors() if now_ms - each.heard_ms < HANDSHAKE_PATIENCE_MS]
         for name, count in Counter(names).items():

@@ -295,7 +295,10 @@ class EmbeddedProcess(ServerProcess):
                 self._folder.write(SLOW_CLOSE_NOTE, advice)
 
     def _stop_if_saved(self) -> None:
-        """A program that only reads need not wait for a snapshot, and a running Redis must keep its own."""
+        """Save a snapshot if one is wanted, and stop.
+
+        A program that only reads need not wait for a snapshot, and a running Redis must keep its own.
+        """
         self.server.answer_rest()
         persistence = self.server.persistence.persistence
         is_restart = self._members is not None and self._members.expects_restart

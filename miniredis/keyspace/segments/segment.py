@@ -84,7 +84,7 @@ class ReadFailures:
         self.note(path, NO_MEMORY if isinstance(problem, MemoryError) else reason, not isinstance(problem, FormatError))
 
     def uncount(self) -> None:
-        """The last failure will be counted again."""
+        """Take the last failure out of the count, because it will be counted again."""
         self.count -= 1
 
     def take_recent(self) -> list[FailedRead]:

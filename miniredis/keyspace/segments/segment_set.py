@@ -23,7 +23,7 @@ class SegmentSet(Backing):
         return self._all_segments[slot_of(address)]
 
     def remove(self, merged: list[Segment]) -> None:
-        """A merge has copied the needed records of these segments."""
+        """Retire the segments whose needed records a merge has copied."""
         for segment in merged:
             segment.is_replaced = True
         self.segments = [each for each in self.segments if not each.is_replaced]

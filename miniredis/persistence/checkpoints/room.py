@@ -73,7 +73,7 @@ class Room(RoomPolicy):
     # -- measuring
 
     def measure(self) -> Figures:
-        """Do not call this within a command that holds values."""
+        """Take new figures.  Do not call this within a command that holds values."""
         engine, account = self._engine, self._store.account
         maxmemory = engine.memory_limit.limit
         self._store.measure()
