@@ -301,6 +301,7 @@ class Persistence:
         # If the log lacks writes, or was given up, only a snapshot can keep them.
         needs_snapshot = not is_logged or (self._has_given_up_log and self.log is None)
         is_usual = bool(self.snapshots.save_points()) or self.snapshots.is_kept_beyond_maxdisk()
+        is_usual = is_usual and not self._would_hide_log()
         wanted = (is_usual or needs_snapshot) if save is None else save
         if wanted and not config.sentinel:
             self.engine.log("notice", "Saving the final RDB snapshot before exiting.")
@@ -322,6 +323,12 @@ class Persistence:
             self._note_end()
             self.close()
         return is_logged
+
+    def _would_hide_log(self) -> bool:
+        """Whether a new RDB file would add nothing, but count as newer than a log that has more and was not loaded."""
+        if self.log is not None or self.snapshots.changes() or self.files.is_known():
+            return False
+        return self.files.continues_snapshot(self.snapshots.path())
 
     def _note_end(self) -> None:
         if self.log is not None and not self.checkpoints.is_passive:

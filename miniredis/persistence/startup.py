@@ -36,6 +36,12 @@ LOST_LOG: Final = ProblemKind(
     "Unless you have removed it on purpose, stop the server and put a copy of that directory in its place.",
     expiry_ms=24 * 3_600_000,
 )
+UNREAD_LOG: Final = ProblemKind(
+    "unread_log",
+    "Unless you want the data of the RDB file, stop the server, move that file and the new appendonlydir away, and "
+    "give the kept directory its name back.",
+    expiry_ms=24 * 3_600_000,
+)
 UNLISTED_WRITES: Final = ProblemKind(
     "unlisted_writes",
     "Unless you want the older data, stop the server and put the newer files and their manifest back.",
@@ -163,9 +169,18 @@ class Startup:
     def _set_aside_unread(self) -> None:
         start = self.start_files
         if start.has_unread_log or (start.is_preloaded and self.files.has_files()):
-            self.engine.log("warning", f"The append only files that were there are in {self.files.set_aside()} now")
-            self.disk.make_folder(self.files.folder())
-            start.has_unread_log = False
+            self._set_aside_log()
+
+    def _set_aside_log(self) -> str:
+        """Rename the directory of a log that was not loaded, and begin an empty one.  Returns the new name."""
+        kept = self.files.set_aside()
+        self.engine.log("warning", f"The append only files that were there are in {kept} now")
+        self.disk.make_folder(self.files.folder())
+        if self.start_files.has_unread_log:
+            cause = f"A server without appendonly has written {self.snapshots.path()}, which is loaded"
+            self.engine.problems.enter(UNREAD_LOG, "", f"{cause}. It may lack writes of the log that is now in {kept}")
+        self.start_files.has_unread_log = False
+        return kept
 
     def _open_log(self, loaded: list[LoadedFile]) -> None:
         files = self.files
@@ -233,10 +248,7 @@ class Startup:
         """Move the copy of the loaded RDB file to the log's directory, as its base."""
         files, disk = self.files, self.disk
         if self.start_files.has_unread_log:
-            kept = files.set_aside()
-            self.engine.log("warning", f"The older append only files are in {kept} now")
-            disk.make_folder(files.folder())
-            copy = os.path.join(kept, os.path.basename(copy))
+            copy = os.path.join(self._set_aside_log(), os.path.basename(copy))
         base = files.next_base(is_rdb=True)
         files.begin_folder()
         disk.rename(copy, files.path(base.name))

@@ -79,12 +79,33 @@ def test_a_log_newer_than_the_snapshot_is_kept_when_it_is_not_loaded(start: Star
     server = start(**LOG)
     assert keys(server) == [b"a", b"c"]
     assert server.said("appendonlydir.unread-1 now")
+    assert [each.kind.name for each in server.engine.problems.listed()] == ["unread_log"]
     assert kept(tmp_path) == ["appendonlydir.unread-1"]
     stop(server, False)
     (tmp_path / "dump.rdb").unlink()
     (tmp_path / "appendonlydir").rename(tmp_path / "newer")
     (tmp_path / "appendonlydir.unread-1").rename(tmp_path / "appendonlydir")
     assert keys(start(**LOG)) == [b"a", b"b"]
+
+
+def test_starts_that_forget_appendonly_and_write_nothing_do_not_hide_the_log(start: Start, tmp_path: Path):
+    run(start, "a", True, **LOG)
+    run(start, "b", False, **LOG)
+    for _ in range(2):
+        server = start(save="3600 1")
+        assert keys(server) == [b"a"]
+        assert server.persistence.stop(None)
+    server = start(**LOG)
+    assert (keys(server), kept(tmp_path), server.engine.problems.listed()) == ([b"a", b"b"], [], [])
+
+
+def test_a_backup_that_was_put_in_place_and_started_without_the_log_stays_the_newer_file(start: Start, tmp_path: Path):
+    run(start, "a", True, **LOG)
+    backup = (tmp_path / "dump.rdb").read_bytes()
+    run(start, "b", True, **LOG)
+    (tmp_path / "dump.rdb").write_bytes(backup)
+    assert start(save="3600 1").persistence.stop(None)
+    assert keys(start(**LOG)) == [b"a"]
 
 
 @pytest.mark.parametrize("command", ["CONFIG SET appendonly yes", "BGREWRITEAOF"])
