@@ -33,6 +33,8 @@ DOCUMENTS_AT_ONCE: Final = 300
 SPELLING_SHARE: Final = 0.1
 #: The share for its forms with any accents.  People leave them out in queries and in documents alike.
 ANY_ACCENTS_SHARE: Final = 0.85
+#: Of that share, the part for other accents than those that were typed.  They mostly make another word.
+OTHER_ACCENTS_SHARE: Final = 0.4
 #: The scorers for which repeated words weigh more.
 BM25_SCORERS: Final = (Scorer.BM25_STANDARD, Scorer.BM25_NORM, Scorer.BM25_TANH)
 _WITHOUT_SCORES: Final = Similarity(Scorer.DOCSCORE, 1.0)
@@ -85,35 +87,44 @@ class PlainWords:
                 yield
 
     def _share_out(self, word: Forms) -> list[Forms]:
-        """A word that documents have with other accents scores as up to three terms, each a subset of the next.
+        """A word that documents have with other accents scores as up to four terms, each a subset of the next.
 
-        They are its spelling, its forms, and its forms with any accents.  So the closest match ranks first.
+        They are its spelling, its forms, its forms without accents too, and its forms with any accents.  So a closer
+        match scores higher.
         """
         bare = word.bare or word
-        loose = Forms(word.text)
+        unaccented, loose = Forms(word.text), Forms(word.text)
         for term, mask in bare.disjoint.items():
+            unaccented.add_disjoint(term, mask)
             loose.add_disjoint(term, mask)
             loose.add_disjoint(marked_as_bare(term), mask)
         for term, mask in bare.overlapping.items():
+            unaccented.add_overlapping(term, mask)
             loose.add_overlapping(term, mask)
             loose.add_overlapping(marked_as_bare(term), mask)
         loose.add_overlapping(BARE_MARK + BARE_MARK + bare.text, word.mask)
         own = {**word.disjoint, **word.overlapping}
-        if not any(term not in own and self._is_present(term) for term in [*loose.disjoint, *loose.overlapping]):
+        if not self._adds_terms(loose, own):
             return [word]
-        forms = Forms(word.text)
+        forms, spelling = Forms(word.text), Forms(word.text)
         forms.disjoint, forms.overlapping = word.disjoint, word.overlapping
-        for term, mask in own.items():
-            loose.add_overlapping(term, mask)
-        loose.weight = word.weight * ANY_ACCENTS_SHARE
-        forms.weight = word.weight - loose.weight
-        if not any(term != word.text and self._is_present(term) for term in own):
-            return [forms, loose]
-        spelling = Forms(word.text)
         spelling.add_disjoint(word.text, word.mask)
-        spelling.weight = word.weight * SPELLING_SHARE
-        forms.weight -= spelling.weight
-        return [spelling, forms, loose]
+        for term, mask in own.items():
+            unaccented.add_overlapping(term, mask)
+            loose.add_overlapping(term, mask)
+        loose.weight = word.weight * (ANY_ACCENTS_SHARE if bare.text == word.text else OTHER_ACCENTS_SHARE)
+        shares = [forms, loose]
+        if bare.text != word.text and self._adds_terms(unaccented, own):
+            unaccented.weight = word.weight * ANY_ACCENTS_SHARE - loose.weight
+            shares.insert(1, unaccented)
+        if self._adds_terms(forms, {word.text: word.mask}):
+            spelling.weight = word.weight * SPELLING_SHARE
+            shares.insert(0, spelling)
+        forms.weight = word.weight - sum([each.weight for each in shares if each is not forms])
+        return shares
+
+    def _adds_terms(self, node: Forms, known: dict[bytes, int]) -> bool:
+        return any(term not in known and self._is_present(term) for term in [*node.disjoint, *node.overlapping])
 
     def _is_present(self, term: bytes) -> bool:
         return any(source.present(term) is not None for source in self._sources)

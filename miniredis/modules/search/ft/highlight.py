@@ -22,11 +22,15 @@ class _Finder:
         self._has_phonetic = any(field.phonetic for field in definition.text_fields)
 
     def term_of_part(self, written: bytes) -> bytes | None:
-        for word in parts_of(written, self._stemmer.language)[:1]:
+        language = self._stemmer.language
+        words = parts_of(written, language)[:1]
+        if language == b"turkish" and written.isascii():  # beside a sign such as a dash, "I" was read as dotless
+            words += parts_of(written.replace(b"I", b"\xc4\xb1"), language)[:1]
+        for word in words:
             term, bare = self.term_of(word), without_accents(word)
-            if term is not None or bare == word:
+            if term is not None:
                 return term
-            for min_stemmed in (len(word) + 1, 0):  # in a field without stems, and with them
+            for min_stemmed in (len(word) + 1, 0) if bare != word else ():  # in a field without stems, and with them
                 for term in bare_terms(word, bare, self._stemmer, min_stemmed):
                     if term in self._terms:
                         return term

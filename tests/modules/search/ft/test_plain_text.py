@@ -327,6 +327,11 @@ def test_accents_may_be_left_out_and_the_exact_spelling_ranks_first(language, on
         assert client.call(*command("FT.SEARCH i", PLAIN, text, "HIGHLIGHT")).count(b"<b>") >= 2, text
 
 
+def test_other_accents_count_less_than_the_typed_ones_or_none() -> None:
+    client = indexed("SCHEMA t TEXT", "má x y z", "ma x y z", "mà mà", *["u v"] * 20)
+    assert list(scores(client, "má")) == ["0", "1", "2"]
+
+
 @pytest.mark.parametrize(("one", "other"), [("कम", "काम"), ("かき", "がき"), ("ไม", "ไม่"), ("가", "각")])
 def test_a_mark_that_is_part_of_the_spelling_is_no_accent(one: str, other: str) -> None:
     assert list(scores(indexed("SCHEMA t TEXT", one, other), one)) == ["0"]
@@ -347,6 +352,14 @@ def test_forms_of_one_word_score_the_same(language: str, forms: list[str]) -> No
     for text in forms[:4]:
         found = scores(client, text)
         assert (len(found), len(set(found.values()))) == (len(forms), 1), text
+
+
+@pytest.mark.parametrize(("before", "after"), [("«", "»"), ("", "\u2019da"), ("SU\u2014", "")])
+@pytest.mark.parametrize("text", ["k\u0131r", "KIR", "kir"])
+def test_turkish_capitals_beside_a_sign_are_highlighted_without_it(before: str, after: str, text: str) -> None:
+    client = indexed("LANGUAGE turkish SCHEMA t TEXT", f"{before}KIR{after}")
+    reply = parsed(client.call(*command("FT.SEARCH i", PLAIN, text, "HIGHLIGHT")))
+    assert reply[2] == ["t", f"{before}<b>KIR</b>{after}"]
 
 
 def test_a_turkish_capital_i_has_no_dot() -> None:
