@@ -668,15 +668,17 @@ class Import:
                 if self._key_column is None:
                     ids = [*map(str, range(self._next_number, self._next_number + len(lines)))]
                     self._next_number += len(lines)
+                patch = None
                 if self._options.update and shaper.is_json and isinstance(self._source, TableSource):
-                    records = self._patches(self._source, ids, records)
+                    patch = self._patching(self._source, ids)
                 elif shaper.is_json:
                     self._note_single_values(records)
                 writes: list[Write] = []
-                for line, name, given in zip(lines, ids, records, strict=True):
+                for at, (line, name, row) in enumerate(zip(lines, ids, records, strict=True)):
                     try:
                         if not name:
                             raise ValueError(f"no value in {shown(self._key_column)}")
+                        given = patch(at, row) if patch else row
                         record, is_json = shaper.shaped(given)
                         command = shaper.command(
                             line, self._prefix + name[self._repeated_prefix :].encode(), record, is_json
@@ -701,13 +703,12 @@ class Import:
                     ' ["a", "b"], or use --update, which makes lists of them.'
                 )
 
-    def _patches(self, table: TableSource, ids: list[str], rows: list[Record]) -> list[Record]:
+    def _patching(self, table: TableSource, ids: list[str]) -> Callable[[int, Record], Record]:
+        """A function that gives the patch for a row of the current batch, by its position."""
         patcher = Patcher(self._existing, dict.fromkeys(table.names) if self._options.all_text else self._types)
         keys = [self._prefix + name[self._repeated_prefix :].encode("utf-8", "surrogatepass") for name in ids]
-        return [
-            patcher.patch(row, {name: column[at] for name, column in table.cells.items()}, stored)
-            for at, (row, stored) in enumerate(zip(rows, stored_documents(self._database, keys), strict=True))
-        ]
+        stored = stored_documents(self._database, keys)
+        return lambda at, row: patcher.patch(row, {name: cells[at] for name, cells in table.cells.items()}, stored[at])
 
     def _emptied(self, given: Record, record: Record) -> list[str]:
         """The columns without a value.  `record` is `given` as it is stored."""

@@ -34,6 +34,7 @@ _INDEX_SETTINGS: Final = (b"filter", b"language_field", b"score_field", b"payloa
 
 #: The names that lead to a value; None stands for the elements of a list.
 Place = tuple[str | None, ...]
+_TYPE_OPTIONS: Final = "nostem weight phonetic separator casesensitive withsuffixtrie indexempty indexmissing"
 
 
 def dotted(place: Place) -> str:
@@ -217,11 +218,14 @@ def read_index(database: Database, name: bytes) -> Index | None:
     info = pairs(reply)
     definition = pairs(info[b"index_definition"])
     is_json = definition[b"key_type"] == b"JSON"
-    fields, schema = [], []
+    fields: list[Field] = []
+    schema: list[str] = []
     for described in info[b"attributes"]:
         words = [_text(each) for each in described]
         about = pairs(words)
         flags = tuple(each for each in words[6:] if each in _FIELD_FLAGS)
+        if schema and is_like_option(about["identifier"]) and schema[-1] not in ("SORTABLE", "NOINDEX"):
+            schema.append("SORTABLE")
         schema += _field_words(about, flags, is_sortable="SORTABLE" in words[6:])
         place = _place_of(about["identifier"]) if is_json else (about["identifier"],)
         if place is not None:
@@ -245,6 +249,11 @@ def read_index(database: Database, name: bytes) -> Index | None:
     lacks_fields = len(fields) < len(info[b"attributes"])
     index = Index(name, is_json, prefixes, fields, *counts, last_error, language, *scan)
     return replace(index, options=tuple(map(_text, settings[:1])), has_other_paths=lacks_fields, creation=creation)
+
+
+def is_like_option(name: str) -> bool:
+    """Whether FT.CREATE takes a field of this name for an option of the field before it, unless SORTABLE is between."""
+    return name.lower() in _TYPE_OPTIONS.split()
 
 
 def _text(word: object) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import islice, pairwise
@@ -133,9 +134,13 @@ def contradiction(database: Database, prefix: bytes, column: str, ids: Iterable[
 
 
 def _first_keys(database: Database, prefix: bytes) -> list[bytes]:
-    """Some stored keys.  Those with more colons than others, such as `user:1:address`, are records of another kind."""
+    """Some stored keys: those with the fewest colons, since `user:1:address` is a record of another kind.
+
+    A single key such as `user:count` is too little to set that number.
+    """
     keys = [*islice(database.keys(prefix), BATCH_RECORDS)]
-    least = min((key.count(b":") for key in keys), default=0)
+    counts = Counter(key.count(b":") for key in keys)
+    least = min(counts, key=lambda colons: (-min(counts[colons], PROVING_RECORDS), colons), default=0)
     return [key for key in keys if key.count(b":") == least]
 
 

@@ -5,6 +5,7 @@ A table has neither nesting nor types.  So the row takes them from the stored do
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -13,6 +14,7 @@ from miniredis.transfer.columns import TRUTHS, Type
 from miniredis.transfer.database import Database
 from miniredis.transfer.indexes import Field, dotted
 from miniredis.transfer.records import Number, Record, holder_of, is_too_deep, parse_json, steps_to
+from miniredis.transfer.report import shown
 
 Path = tuple[str, ...]
 
@@ -34,7 +36,10 @@ class Patcher:
             self._fields.setdefault(dotted(each.place), each)
 
     def patch(self, row: Record, cells: Mapping[str, str], stored: Record) -> Record:
-        """`row` has the converted values of the `cells`.  A null in the result removes its member."""
+        """`row` has the converted values of the `cells`.  A null in the result removes its member.
+
+        Raises `ValueError` for a cell with two meanings.
+        """
         patch: Record = {}
         # An object's own column comes before those of its members.
         for name in sorted(cells, key=lambda name: name.count(".")):
@@ -42,10 +47,15 @@ class Patcher:
             path = steps_to(stored, name)
             value = row.get(name)
             field = self._fields.get(name)
-            # An option gives the type of the elements, where an index reads those.
-            is_indexed_list = field is not None and field.place[-1] is None and isinstance(value, str)
-            may_change = cells[name] and (is_indexed_list or name not in self._fixed)
+            is_indexed_list = field is not None and field.place[-1] is None
             cell, old = str(cells[name]), holder.get(member)
+            is_one_number = isinstance(value, Number) and (is_indexed_list or isinstance(old, list))
+            if is_one_number and "," in cell and name not in self._fixed:
+                remedy = f"write several as [38, 40], or give --type {shlex.quote(f'{name}=number')} for one"
+                raise ValueError(f"a comma in the list {shown(name)} may separate numbers; {remedy}")
+            # An option gives the type of the elements, but leaves the list a list.
+            is_element = is_one_number or (is_indexed_list and isinstance(value, str))
+            may_change = cells[name] and (is_element or name not in self._fixed)
             splits = self._fixed.get(name, Type.TAG) is Type.TAG and (field is None or field.type in ("TAG", "NUMERIC"))
             if member not in holder:
                 path = self._indexed_path(name, stored) or path

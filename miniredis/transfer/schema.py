@@ -10,7 +10,7 @@ from itertools import chain, pairwise
 from typing import Any, Final
 
 from miniredis.transfer.columns import Type
-from miniredis.transfer.indexes import Field, Place, dotted, is_position, is_vector, json_path
+from miniredis.transfer.indexes import Field, Place, dotted, is_like_option, is_position, is_vector, json_path
 from miniredis.transfer.numbers import are_commas_in_numbers, are_lists_of_codes
 from miniredis.transfer.records import ListCell, Number, Record, members_of
 from miniredis.transfer.report import Notes, TransferError, earlier_way, is_like, shown, type_option
@@ -54,8 +54,7 @@ LANGUAGES: Final = (
 _ONLY_STOPWORDS: Final = re.compile(rf"\W*+(?:(?:{STOPWORDS.replace(' ', '|')})\b\W*+)+", re.IGNORECASE)
 #: For tags that contain commas.
 SEPARATORS: Final = "|;~^`\x1f"
-#: FT.CREATE takes a field with such a name for an option of the field before it; SORTABLE ends the first kind.
-_TYPE_OPTIONS: Final = "nostem weight phonetic separator casesensitive withsuffixtrie indexempty indexmissing"
+#: FT.CREATE takes a field with such a name for an option of the field before it, also after SORTABLE.
 _LAST_OPTIONS: Final = "sortable unf noindex indexmissing"
 
 
@@ -355,7 +354,7 @@ def schema_words(fields: list[Field], is_json: bool) -> list[list[str]]:
             words += ["SEPARATOR", each.separator]
         if each.type == "VECTOR":
             words += ["HNSW", "6", "TYPE", each.vector_type, "DIM", str(each.dimensions), "DISTANCE_METRIC", "COSINE"]
-        elif each.type == "NUMERIC" or following.lower() in _TYPE_OPTIONS.split():
+        elif each.type == "NUMERIC" or is_like_option(following):
             words.append("SORTABLE")
         rows.append(words)
     return rows

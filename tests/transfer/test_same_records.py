@@ -75,9 +75,37 @@ LISTS = '{"id": 1, "tags": ["a"], "prices": [9.5]}\n{"id": 2, "tags": null}\n'
 @pytest.mark.parametrize(("words", "tags"), [([], ["x", "y"]), (["--type", "tags=exact"], ["x, y"])])
 def test_an_update_makes_the_lists_that_the_index_reads(desk, words, tags):
     desk.load(LISTS, "--index", name="shop.jsonl")
-    assert desk.load("id;tags;prices\n1;x, y;19,90\n2;x, y;\n", "--update", *words) == 0
+    assert desk.load("id;tags;prices\n1;x, y;19,90\n2;x, y;\n", "--update", "--type", "prices=number", *words) == 0
     found = [(each["tags"], each.get("prices")) for _, each in sorted(desk.documents().items())]
     assert found == [(tags, [19.9]), (tags, None)]
+
+
+@pytest.mark.parametrize("index", [[], ["--index"]])
+def test_a_cell_that_may_be_one_number_or_two_changes_no_list(desk, index):
+    desk.load('{"id": 1, "sizes": [36, 38]}', *index, name="shop.jsonl")
+    update = "--update", "--as", "json"
+    assert desk.load("id;sizes\n1;38,40\n", *update) == 1 and "--type sizes=number" in desk.output
+    assert desk.documents()["shop:1"]["sizes"] == [36, 38]
+    assert desk.load("id;sizes\n1;38,40\n", *update, "--type", "sizes=number") == 0
+    assert desk.documents()["shop:1"]["sizes"] == [38.4]
+    assert desk.load("id;sizes\n1;[38, 40]\n", *update) == 0 and desk.documents()["shop:1"]["sizes"] == [38, 40]
+
+
+def test_a_key_with_fewer_colons_does_not_hide_the_column_of_the_keys(desk):
+    desk.load("sku,ref,price\na:1,a:3,10\na:2,a:1,20\na:3,a:2,30\n")
+    desk.client.hset("shop:meta", "updated", "today")
+    assert desk.load("id,sku,price\na:1,a:3,31\n", "--update") == 2 and "Give --key sku" in desk.output
+
+
+@pytest.mark.parametrize("before", ["TEXT NOSTEM", "TAG CASESENSITIVE", "TEXT NOSTEM SORTABLE", "TEXT NOINDEX"])
+def test_the_printed_index_can_be_created_if_a_field_is_named_like_an_option(desk, before):
+    desk.client.execute_command(f"FT.CREATE shop PREFIX 1 shop: SCHEMA title {before}")
+    desk.client.execute_command("FT.ALTER shop SCHEMA ADD weight NUMERIC")
+    desk.client.hset("shop:1", mapping={"title": "tea", "weight": 5})
+    desk.export("shop.csv")
+    desk.client.execute_command("FT.DROPINDEX shop")
+    desk.client.execute_command(*shlex.split(re.search("FT.CREATE .*", desk.output)[0]))
+    assert desk.found("@weight:[5 5]") == ["shop:1"]
 
 
 def test_an_import_says_that_the_index_misses_single_values(desk):
