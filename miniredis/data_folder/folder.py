@@ -76,6 +76,7 @@ class Folder:
         elif not os.path.isdir(self.private):
             self._refuse_data_of_others()
             self._refuse_running_redis()
+            self._refuse_running_server()
         elif self.running_redis() and not self.is_served():
             self._refuse_running_redis()
         sharing.make_private_folder(self.private, trusts_mount=True)
@@ -128,6 +129,12 @@ class Folder:
         if self._has_data() and (server := self.running_redis()):
             advice = f"Stop it first, or connect to {server.address}"
             raise OSError(errno.EBUSY, f"It is in use by {server.program} (PID {server.pid}). {advice}")
+
+    def _refuse_running_server(self) -> None:
+        """Raise if a miniredis-server keeps its data here, before its folder gets the marks of `open`."""
+        # The server of a concurrent `open` has the lock too, but only after the private folder was made.
+        if server_in(self.path) and self.is_locked() and not os.path.isdir(self.private):
+            raise OSError(errno.EBUSY, "It is in use by a miniredis-server. Stop that one first.")
 
     def running_redis(self) -> Listener | None:
         """A Redis or Valkey that has this folder as its `dir`.  Does not raise."""

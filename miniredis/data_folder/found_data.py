@@ -54,6 +54,12 @@ class DataFiles:
     def _find(self, *pattern: str) -> list[str]:
         return sorted(filter(os.path.isfile, glob(os.path.join(escape(self._folder), *pattern))))
 
+    def last_change_s(self) -> float:
+        """The time of the last write to one of the files; 0 if there is none, or none that can be read."""
+        with suppress(OSError):
+            return max(_changed(self.snapshot), _changed(self.single_log), _log_time(self.manifest))
+        return 0
+
     def is_log_on(self) -> bool:
         """Whether a server is known to write a log here."""
         return any(map(_is_written, self.manifests())) or bool(has_writer(self.single_log))

@@ -17,6 +17,8 @@ from embedded.processes import ENVIRONMENT
 from miniredis import operating_system
 from miniredis.app.main import main
 from miniredis.app.programs import console
+from miniredis.app.shell.first_write import FirstWriteConnection
+from miniredis.data_folder.argument import argument_of
 from miniredis.persistence import aof_files
 
 from oracle.servers import free_port, limited, until
@@ -514,3 +516,32 @@ def test_a_write_of_the_shell_does_not_hide_the_data_under_other_names(run, star
     status, _, errors = run("shell", folder := tmp_path / "data", "incr", "orders")
     assert (status, "--with dbfilename shop.rdb" in errors) == (1, True)
     assert run("shell", "--with", "dbfilename", "shop.rdb", folder, "incr", "orders")[:2] == (0, "42\n")
+
+
+def test_a_refused_open_does_not_make_the_folder_of_a_running_server_its_own(start, tmp_path):
+    _, _, client = start("miniredis")
+    client.save()
+    before = sorted(os.listdir(tmp_path / "data"))
+    with pytest.raises(miniredis.OpenError, match="in use by a miniredis-server"):
+        miniredis.open(tmp_path / "data")
+    assert sorted(os.listdir(tmp_path / "data")) == before
+
+
+def test_a_session_on_the_folder_of_a_stopped_server_says_when_its_copy_is_outdated(start, tmp_path, capsys):
+    def save(orders):
+        process, _, client = start("redis8")
+        client.set("orders", orders)
+        client.save()
+        stop(process)
+
+    def asked():
+        return [*session.run([b"GET", b"orders"])], "have changed" in capsys.readouterr().err
+
+    save(41)
+    session = FirstWriteConnection(argument_of(str(tmp_path / "data")), {}, 0, 2, is_session=True)
+    try:
+        assert asked() == ([b"41"], False)
+        save(42)
+        assert asked() == ([b"41"], True)
+    finally:
+        session.leave()

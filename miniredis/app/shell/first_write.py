@@ -52,6 +52,9 @@ class FirstWriteConnection(Connection):
         #: The commands that ran on the copy, and None where the connection ended.
         self._earlier: list[list[bytes] | None] = []
         self._refusals = 0
+        self._files = argument.files(directives)
+        #: When the copied files were last written; None once the user knows that the copy is older than they are.
+        self._copied_s: float | None = None if argument.user else self._files.last_change_s()
         self._was_ours = Folder(argument.path).was_opened()
         self.is_on_copy = True
         super().__init__(self._open_copy(), database, protocol)
@@ -102,11 +105,17 @@ class FirstWriteConnection(Connection):
                     if self._problem and not isinstance(replies[-1], ReplyError):
                         raise ArgumentError(self._problem)
                     self._earlier.append(words)
+                    self._tell_if_outdated()
                     yield from replies
                     return
         if self.is_on_copy:
             self._go_to_folder()
         yield from super().run(words)
+
+    def _tell_if_outdated(self) -> None:
+        if self._copied_s is not None and self._files.last_change_s() != self._copied_s:
+            self._copied_s = None
+            _tell(f"The files of {self._argument.name} have changed, but this shell reads a copy. Start it again")
 
     def _is_opened_meanwhile(self) -> bool:
         folder = Folder(self._argument.path)
