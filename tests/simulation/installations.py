@@ -27,6 +27,8 @@ BUSY_PAUSE_S = 0.005
 PATIENCE_S = 50
 #: In the name of the temporary key to which MIGRATE sends a long queue.
 STAGING = b":migrating:"
+#: The size of the stream of keyspace events, which changes with each key.  The plain engine does not have it.
+EVENTS_BYTES = 2500
 
 
 class Site:
@@ -201,7 +203,7 @@ class Site:
             if "hot-memory" in self.plan.features and isinstance(value, Queue) and value.block_count() > 0:
                 block = max(each.listpack_bytes() for each in value.parts())
                 size = min(size, block + checkpoints.PAGED_BYTES)
-            self.changed_bytes += size
+            self.changed_bytes += size + EVENTS_BYTES * bool(self.settings.get("stream-keyspace-events"))
 
     def report_defect(self, text: str, defect: BaseException, machine: Machine | None) -> None:
         if not isinstance(defect, InjectedError) and not (

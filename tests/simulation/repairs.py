@@ -97,14 +97,19 @@ class Repair(Conversion):
         """Whether the repair or the start has announced this change of a key."""
         if f"key {quote(place[1]).decode()} in database {place[0]} is dropped" in text:
             return not state
-        if f"key '{place[1].decode()}' has lost a part" in text:
-            return True
         new, old = _elements(state), _elements(self.states.get(place, ABSENT))
+        if f"key '{place[1].decode()}' has lost a part" in text:
+            rest = iter(old)  # what is left must be unchanged, and in its order
+            return not state or (bool(old) and all(each == LOST_ELEMENT or each in rest for each in new))
         is_kept = len(new) == len(old) and all(a in (b, LOST_ELEMENT) for a, b in zip(new, old, strict=True))
         return LOST_ELEMENT.decode() in text and LOST_ELEMENT in new and is_kept
 
 
 def _elements(state: frozenset) -> tuple:
-    """Those of a list; none for any other value."""
-    contents = [fact[2][1] for fact in state]
-    return next((each[1:] for each in contents if isinstance(each, tuple) and each[:1] == ("list",)), ())
+    """The elements of a list, or the entries of a stream without its groups; none for any other value."""
+    for content in (fact[2][1] for fact in state if isinstance(fact[2][1], tuple)):
+        if content[:1] == ("list",):
+            return content[1:]
+        if content[:1] == ("stream",):
+            return tuple(each for each in content[4:] if not isinstance(each[0], bytes))
+    return ()
