@@ -348,3 +348,15 @@ async def test_all_nodes_restart_at_other_addresses(site):
         await node.boot()
     await lists(moved[0], "cluster_link_failing", "at another address", "CLUSTER MEET")
     await moved[0].run(f"CLUSTER MEET {moved[1].host} 6379")
+
+
+@pytest.mark.parametrize(("changed", "directive"), [(0, "masterauth"), (1, "requirepass")])
+async def test_the_links_of_queries_outlast_a_changed_password(site, changed, directive):
+    nodes = await site.start_cluster(0, 0, requirepass="old", masterauth="old")
+    await nodes[0].repeat(CREATE_INDEX)
+    await nodes[1].run("HSET a t word")
+    await nodes[0].repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
+    await site.sleep(0.5)
+    await nodes[changed].run(f"CONFIG SET {directive} new")
+    nodes[1].step_s = 0.001  # the query takes several slices there, so its reply comes on the second line
+    assert await nodes[0].run("FT.SEARCH i word NOCONTENT") == [1, b"a"]

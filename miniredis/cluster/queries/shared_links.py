@@ -44,7 +44,7 @@ class Line:
 
     def __init__(self, parts: Parts, access: Access) -> None:
         self._parts = parts
-        self._access = access
+        self.access = access
         self.target: Target | None = None
         #: The requests that wait for the connection; None unless it is being opened.
         self._unsent: list[tuple[list[bytes], Callable[[object], None]]] | None = None
@@ -56,11 +56,15 @@ class Line:
         elif self.target is not None and not self.target.has_ended:
             self.target.ask([argv], MAX_WAIT_S).addBoth(_pass_on, done)
         else:
-            self._unsent = [(argv, done)]
-            Deferred.fromCoroutine(self._open()).addBoth(self._opened)
+            self.open([(argv, done)])
+
+    def open(self, unsent: list[tuple[list[bytes], Callable[[object], None]]]) -> None:
+        """Connect, and then send these requests."""
+        self._unsent = unsent
+        Deferred.fromCoroutine(self._open()).addBoth(self._opened)
 
     async def _open(self) -> object:
-        host, port, greeting = self._access
+        host, port, greeting = self.access
         links = self._parts.find(TargetLinks)
         if links is None:
             raise NotConnected("this server cannot connect to others")
@@ -95,6 +99,10 @@ def _pass_on(result: Replies | Failure, done: Callable[[object], None]) -> None:
     done(result.value if isinstance(result, Failure) else result[0])
 
 
+def _without_passwords(access: Access) -> Access:
+    return access[0], access[1], [argv[:-1] if argv[0] == b"AUTH" else argv for argv in access[2]]
+
+
 class SharedLink:
     """The connections to one node.  After a failure it is closed, with all its requests, and another replaces it."""
 
@@ -106,11 +114,8 @@ class SharedLink:
         self.is_kept = True
         #: The commands that the node does not know, and until when that is believed.
         self.unknown: dict[bytes, int] = {}
-        # The login as a node waits for the other's event loop.  PING needs no rights, and must not wait for that.
-        probing = access[0], access[1], [argv for argv in access[2] if argv[0] == b"AUTH"]
-        self._lines = self._requests, self._replies, self._probes = [
-            Line(engine.parts, each) for each in (access, access, probing)
-        ]
+        self._lines = self._requests, self._replies, self._probes = [Line(engine.parts, access) for _ in range(3)]
+        self.log_in_with(access)
         self._mailbox = b"%032x" % engine.random.getrandbits(128)
         #: The open requests, each with the seconds of silence that it bears; and those that have got a ticket.
         self._patience: dict[Deferred[object], float] = {}
@@ -120,6 +125,13 @@ class SharedLink:
         self._heard_bytes = 0
         self._is_probing = False
         self._timer: DelayedCall | None = None
+        self._has_answered = False
+
+    def log_in_with(self, access: Access) -> None:
+        """Set the login for connections that are not open yet."""
+        self.access = self._requests.access = self._replies.access = access
+        # The login as a node waits for the other's event loop.  PING needs no rights, and must not wait for that.
+        self._probes.access = access[0], access[1], [argv for argv in access[2] if argv[0] == b"AUTH"]
 
     def ask(self, command: bytes, words: list[bytes], patience_s: float) -> Deferred[object]:
         """Send an order with its query.  Fails with `NotConnected`, `NotSent`, or `TimedOut`."""
@@ -138,6 +150,9 @@ class SharedLink:
     def _answered(self, request: Deferred[object], command: bytes, reply: object) -> None:
         if not self._is_heard(reply):
             return
+        if not self._has_answered and self._probes.access[2]:  # the password may have changed by the first ticket
+            self._replies.open([])
+        self._has_answered = True
         if isinstance(reply, int):
             self._tickets[reply] = request
             self._replies.send([command, COLLECT, self._mailbox], self._collected)
@@ -228,12 +243,16 @@ class SharedLinks:
         # Connections to other nodes use TLS if the cluster bus does.
         access = node.ip, node.port_by(engine.config.flag("tls-cluster")), self._login.commands(node)
         old = self._links.get(node)
-        if old is not None and not old.is_closed and old.access == access:
-            return old
+        if old is not None and not old.is_closed:
+            if old.access == access:
+                return old
+            if old.is_open() and _without_passwords(old.access) == _without_passwords(access):
+                old.log_in_with(access)  # a link that works stays
+                return old
         link = self._links[node] = SharedLink(engine, access)
         link.is_kept = not self._is_stopped
         if old is not None:
-            old.close(NotSent("the address or the password has changed"))
+            old.close(NotSent("the address or the login has changed"))
         return link
 
     def is_open(self, node: ClusterNode) -> bool:
