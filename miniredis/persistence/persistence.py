@@ -255,8 +255,10 @@ class Persistence:
     def _data_replaced(self, functions: list[bytes]) -> None:
         """Start a new log with its own base, or else save where Redis keeps the file of a full sync as its RDB file."""
         if self.log is None:
-            if self.snapshots.save_points() and self.engine.config.text("repl-diskless-load") == b"disabled":
-                self.snapshots.is_scheduled = True
+            # A first file without data would keep nothing, and let a failover choose this replica after a crash.
+            is_of_use = self.engine.keyspace.total_keys() > 0 or functions or self.disk.exists(self.snapshots.path())
+            if is_of_use and self.snapshots.save_points():
+                self.snapshots.is_scheduled |= self.engine.config.text("repl-diskless-load") == b"disabled"
             return
         self._turn_off()
         try:
@@ -328,7 +330,8 @@ class Persistence:
         """Whether a new RDB file would add nothing, but count as newer than a log that has more and was not loaded."""
         if self.log is not None or self.snapshots.changes() or self.files.is_known():
             return False
-        return self.files.continues_snapshot(self.snapshots.path())
+        path = self.snapshots.path()
+        return self.snapshots.is_known(path) and self.files.continues_snapshot(path)
 
     def _note_end(self) -> None:
         if self.log is not None and not self.checkpoints.is_passive:

@@ -266,8 +266,9 @@ class Instance:
         self.offset: int = 0
         self.is_announced = True
         self.reports_no_data = False
-        #: As the fields of `Information`.
+        #: As `Information.origin`.
         self.origin: bytes | None = None
+        #: Whether it reports a link to another server, or was seen to exchange the primary's data for other data.
         self.has_strayed = False
         #: It was found during a full sync, which it has not finished: its data may be that of another primary.
         self.is_new = False

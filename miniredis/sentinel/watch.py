@@ -345,7 +345,10 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     is_copy = information.has_synced and watched.address.is_at(information.primary_host, information.primary_port)
     if instance is watched or (information.origin is not None and (shares_history or is_copy)):
         watched.origins.add(information.origin or b"")
-    instance.origin, instance.has_strayed = information.origin, information.has_strayed
+    # A restart makes the replica forget that it has strayed, so the sentinel remembers it until the origin is right.
+    has_left = instance.has_strayed or (instance.origin in watched.origins and information.origin != instance.origin)
+    instance.has_strayed = information.has_strayed or (has_left and information.origin not in watched.origins)
+    instance.origin = information.origin
     instance.reports_no_data = information.lacks_data or (instance.is_new and information.is_data_guessed)
     instance.is_over_limit, instance.differs = information.is_over_limit, information.differs
     if information.role == Role.REPLICA:

@@ -99,6 +99,14 @@ def test_starts_that_forget_appendonly_and_write_nothing_do_not_hide_the_log(sta
     assert (keys(server), kept(tmp_path), server.engine.problems.listed()) == ([b"a", b"b"], [], [])
 
 
+def test_preloaded_data_is_saved_although_nothing_was_written(start: Start, tmp_path: Path):
+    run(start, "a", True, **LOG)
+    (tmp_path / "monday.rdb").write_bytes((tmp_path / "dump.rdb").read_bytes())
+    run(start, "b", True, **LOG)
+    assert start(save="3600 1", preload_file=f"rdb:{tmp_path}/monday.rdb").persistence.stop(None)
+    assert keys(start(**LOG)) == [b"a"]
+
+
 def test_a_backup_that_was_put_in_place_and_started_without_the_log_stays_the_newer_file(start: Start, tmp_path: Path):
     run(start, "a", True, **LOG)
     backup = (tmp_path / "dump.rdb").read_bytes()

@@ -299,8 +299,35 @@ async def test_a_replica_with_save_points_saves_the_data_of_a_full_sync(site):
     assert await replica.run("DBSIZE") == 1
 
 
+async def test_a_first_sync_without_keys_leaves_no_file_that_counts_as_a_copy_after_a_crash(site):
+    primary = await site.start()
+    replica = await site.start_replica(primary, save="3600 1")
+    await site.sleep(1)
+    await primary.run("SET k v", "WAIT 1 0")
+    primary.kill()
+    await restart(replica)
+    await replica.shows(1, replica_has_data="0")
+
+
+async def test_a_replica_that_has_strayed_stays_the_last_choice_after_its_restart(site):
+    primary, other = await site.start(), await site.start()
+    good, stray = await site.start_replica(primary), await site.start_replica(primary, replica_priority=1, **LOG)
+    sentinel = await site.start_sentinel(primary)
+    await primary.run("SET k v", "WAIT 2 0")
+    await sentinel.run("SENTINEL SET m down-after-milliseconds 25000")
+    await site.sleep(11)
+    primary.kill()
+    await stray.run(f"REPLICAOF {other.host} 6379")
+    await stray.repeat("DBSIZE", "0", within_s=20)
+    await restart(stray, replicaof=f"{primary.host} 6379")
+    await stray.shows(1, replica_has_data="1", replica_has_strayed="0", master_host=primary.host)
+    await good.shows(40, role="master")
+
+
 async def test_a_replica_that_loads_without_a_file_does_not_save_unasked(site):
-    replica = await site.start_replica(await site.start(), save="3600 1", repl_diskless_load="swapdb")
+    primary = await site.start()
+    await primary.run("SET k v")
+    replica = await site.start_replica(primary, save="3600 1", repl_diskless_load="swapdb")
     await site.sleep(1)
     assert not list(replica.folder.glob("*.rdb"))
 
