@@ -49,6 +49,8 @@ class AofFiles:
         self._folder: str = ""
         #: Sequence of the last base that was started.  The manifest on disk may contain it even if that attempt failed.
         self._base_sequence: int = 0
+        #: The least sequence of a new increment.  See `keep_linked`.
+        self._least_increment: int = 1
         #: The directory whose data has been loaded, or was written by this server, and its state at that time.
         self._known_folder: str = ""
         self._known_state: bytes = b""
@@ -175,6 +177,9 @@ class AofFiles:
         Returns an empty string if they cannot be loaded or linked: `adopt` then moves them.
         """
         disk, folder = self.disk, self.folder()
+        # The server's own files may stay beside an older manifest.  They must not look newer than its next files.
+        self._base_sequence = max(self._base_sequence, self.manifest.next_base_sequence() - 1)
+        self._least_increment = max(self._least_increment, self.manifest.next_increment_sequence())
         self.manifest = Manifest()
         kept = disk.free_name(folder)
         try:
@@ -268,7 +273,8 @@ class AofFiles:
         return ManifestEntry(name, sequence, BASE)
 
     def next_increment(self, follows_segments: bool = False) -> ManifestEntry:
-        sequence = max(self.manifest.next_increment_sequence(), LAST_SEGMENT_SEQUENCE + 1 if follows_segments else 1)
+        least = max(self._least_increment, LAST_SEGMENT_SEQUENCE + 1 if follows_segments else 1)
+        sequence = max(self.manifest.next_increment_sequence(), least)
         while not self._is_free(name := names.increment(self.prefix(), sequence)):
             sequence += 1
         return ManifestEntry(name, sequence, INCREMENT)

@@ -174,11 +174,15 @@ class Startup:
     def _set_aside_log(self) -> str:
         """Rename the directory of a log that was not loaded, and begin an empty one.  Returns the new name."""
         kept = self.files.set_aside()
-        self.engine.log("warning", f"The append only files that were there are in {kept} now")
         self.disk.make_folder(self.files.folder())
-        if self.start_files.has_unread_log:
-            cause = f"A server without appendonly has written {self.snapshots.path()}, which is loaded"
-            self.engine.problems.enter(UNREAD_LOG, "", f"{cause}. It may lack writes of the log that is now in {kept}")
+        name = os.path.basename(self.snapshots.path())
+        cause = f"A server without appendonly has written {name}, which is loaded. It may lack writes of the log"
+        if self.checkpoints.is_passive:  # only a temporary copy was renamed
+            self.engine.log("warning", f"{cause} beside it")
+        else:
+            self.engine.log("warning", f"The append only files that were there are in {kept} now")
+            if self.start_files.has_unread_log:
+                self.engine.problems.enter(UNREAD_LOG, "", f"{cause} that is now in {kept}")
         self.start_files.has_unread_log = False
         return kept
 

@@ -545,3 +545,14 @@ def test_a_session_on_the_folder_of_a_stopped_server_says_when_its_copy_is_outda
         assert asked() == ([b"41"], True)
     finally:
         session.leave()
+
+
+def test_a_look_at_a_folder_with_an_unread_log_names_no_temporary_folder(run, start, tmp_path, caplog):
+    for options, key in ((LOG, "logged"), ([], "saved")):
+        process, _, client = start("miniredis", *options)
+        client.save()
+        client.set(key, 1)
+        process.kill() if options else process.terminate()
+        process.wait()
+    errors = run("backup", tmp_path / "data", tmp_path / "backup")[2] + caplog.text
+    assert "may lack writes of the log" in errors and "unread-1" not in errors

@@ -292,6 +292,24 @@ def test_no_write_is_answered_that_a_replaced_log_would_lose(tmp_path: Path, pro
     assert keys_of(serve(tmp_path)) >= {b"before", b"after"}
 
 
+def test_files_that_an_older_manifest_has_unlisted_do_not_look_newer_than_the_next_log(tmp_path: Path) -> None:
+    (folder := tmp_path / "data").mkdir()
+    server = serve(folder)
+    server.client().run("SET before 1")
+    shutil.copytree(folder / "appendonlydir", tmp_path / "older")
+    for _ in range(3):
+        server.client().run("BGREWRITEAOF")
+        server.wait_for_child()
+        server.client().run("INCR n")
+    shutil.copytree(tmp_path / "older", folder / "appendonlydir", dirs_exist_ok=True)
+    for _ in range(5):
+        server.poll(0.5)
+        server.wait_for_child()
+    assert server.client().run("SET after 1") == b"+OK\r\n" and server.persistence.stop(False)
+    server = serve(folder)
+    assert (keys_of(server), server.engine.problems.listed()) == ({b"before", b"n", b"after"}, [])
+
+
 def test_a_deleted_folder_is_not_made_again(tmp_path: Path) -> None:
     (folder := tmp_path / "data").mkdir()
     server = serve(folder)

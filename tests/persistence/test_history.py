@@ -422,3 +422,22 @@ def test_expired_keys_are_counted_or_get_their_time_back(tmp_path: Path, capsys,
     assert [client.run("TTL b"), client.run("TTL gone")] == [b":-1\r\n", b":-2\r\n"]
     left = [client.run("TTL a"), client.run("HTTL h FIELDS 1 f"), client.run("SELECT 2") and client.run("TTL d")]
     assert all(4000 < int(reply.split(b":")[1]) <= 5000 for reply in left)
+
+
+def test_an_older_copy_of_the_log_does_not_answer_for_the_times_that_it_has_replaced(story: Story) -> None:
+    def restart(before_start) -> None:
+        assert story.server.persistence.stop(None)
+        before_start()
+        story.start()
+
+    log, copy = story.folder / "appendonlydir", story.root / "copy"
+    story.second()
+    restart(lambda: shutil.copytree(log, copy))
+    story.second()
+    story.second()
+    story.rewrite()
+    story.second()
+    story.second()
+    restart(lambda: (shutil.rmtree(log), shutil.copytree(copy, log)))
+    story.second()
+    assert story.reachable() == [1, 2, 3, 6]

@@ -245,5 +245,9 @@ class Timeline:
         self._mark_s, self._has_ended, self._has_commands, self._undated = time_s, kind == aof.MARK_END, False, []
 
     def _add_stretch(self, last_s: int, point: Point) -> None:
-        if self._mark_s is not None and self._mark_s < last_s:
-            self.stretches.append(Stretch(self._mark_s + 1, last_s, point))
+        mark_s = self._mark_s
+        if mark_s is None or mark_s >= last_s:
+            return
+        # If other files know of a time after this stop, then these files are an older copy that was put back.
+        if not (self._has_ended and any(mark_s < each.first_s <= last_s for each in self.stretches)):
+            self.stretches.append(Stretch(mark_s + 1, last_s, point))
