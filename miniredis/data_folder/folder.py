@@ -213,6 +213,10 @@ class Folder:
         with suppress(FileNotFoundError):
             self.disk.unlink(self.file(name))
 
+    def _has(self, name: str) -> bool:
+        """Whether a file exists.  Tests of applications often patch `os.path.exists` while they close a database."""
+        return os.access(self.file(name), os.F_OK)
+
     def kept_keywords(self) -> Directives:
         """The directives of the previous server, if it ended while the database was open."""
         kept: Directives = json.loads(self.read("keywords.json") or "{}")
@@ -234,7 +238,7 @@ class Folder:
 
     def failed_save(self) -> str:
         """Why the last server could not save at its end; empty if it could."""
-        return (self.read("unsaved") or "the disk may be full") if os.path.exists(self.file("unsaved")) else ""
+        return (self.read("unsaved") or "the disk may be full") if self._has("unsaved") else ""
 
     def note_serving(self) -> None:
         os.close(operating_system.open_file(self.file("serving"), os.O_WRONLY | os.O_CREAT, 0o600))
@@ -244,7 +248,7 @@ class Folder:
 
     def may_be_served(self) -> bool:
         """Whether a server runs or was killed.  This takes no lock."""
-        return os.path.exists(self.file("serving"))
+        return self._has("serving")
 
     def was_server_killed(self) -> bool:
         """Whether the latest server has ended without a chance to save, and no other runs."""

@@ -46,7 +46,7 @@ def report_save(folder: Folder) -> None:
     """Raise `OSError` if the last server could not save.  Otherwise log the warnings that it has left."""
     if failure := failed_save(folder):
         raise OSError(failure)
-    if not os.path.exists(folder.private) and unpatched.os.access(folder.private, os.F_OK):
+    if not os.access(folder.private, os.F_OK) and unpatched.os.access(folder.private, os.F_OK):
         raise OSError(f"the last save of {folder.path} cannot be awaited while the file system is mocked")
     with suppress(OSError):
         for warning in filter(None, map(folder.read, (SET_ASIDE_NOTE, SLOW_CLOSE_NOTE))):

@@ -131,6 +131,7 @@ def test_a_newcomer_leaves_the_restart_to_those_who_know_the_passwords(tmp_path:
     folder.create()
     folder.keep_keywords({"withheld": [["requirepass"]]})
     assert [may_start(folder, knows_secrets) for knows_secrets in (False, True)] == [False, True]
+    assert [may_start(folder, knows_secrets=False, given=[name]) for name in ("hz", "requirepass")] == [False, True]
 
 
 @pytest.mark.parametrize(

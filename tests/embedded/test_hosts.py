@@ -94,6 +94,43 @@ with miniredis.open("data") as db:
 del sys.modules["redis"], sys.modules["redis.asyncio"]
 store()
 """,
+    "after an open under mocks of the classes of redis-py": """
+import redis
+from unittest import mock
+with mock.patch("redis.client.Redis"), mock.patch("redis.connection.Connection"), miniredis.open("data") as db:
+    assert db.tcp_url
+store()
+""",
+    "and closes under a mock of os.path.exists": """
+from unittest import mock
+for answer in (False, True):
+    db = miniredis.open("data")
+    db.client().set("stored", 1)
+    with mock.patch("os.path.exists", return_value=answer):
+        db.close()
+""",
+    "with a password, after a kill that only a child without a thread has outlived": """
+import os, signal, subprocess, sys
+APPLICATION = '''
+import miniredis, os, sys, warnings
+warnings.simplefilter("ignore")
+server = miniredis.open("data", requirepass="sesame").client().info()["process_id"]
+if not os.fork():
+    sys.stdin.read()
+    os._exit(0)
+print(server, flush=True)
+os._exit(0)
+'''
+with subprocess.Popen([sys.executable, "-c", APPLICATION], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as first:
+    server = int(first.stdout.readline())
+    first.wait()
+    os.kill(server, signal.SIGKILL)
+    with miniredis.open("data", requirepass="sesame") as db:
+        db.client().set("stored", 1)
+        first.stdin.close()
+        first.stdout.read()
+        db.client().save()
+""",
     "with a mock of the file system": """
 import os
 from unittest import mock

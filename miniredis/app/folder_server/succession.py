@@ -9,13 +9,19 @@ from __future__ import annotations
 import os
 import socket
 import time
+from collections.abc import Collection
 from contextlib import suppress
+from typing import Final
 
 from miniredis.data_folder.folder import SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, Folder
 from miniredis.embedded import control
 from miniredis.embedded.channel import LOCKED, Launch
 from miniredis.embedded.keywords import WITHHELD
 from miniredis.embedded.sockets import Sockets
+
+#: For so many attempts, a new user with passwords leaves the start to those who know the right ones.  These may never
+#: come: a forked child is a user, but may have no thread.
+FIRST_CHOICE_ATTEMPTS: Final = 1000
 
 
 def succeed(folder: Folder, launch: Launch) -> Launch | None:
@@ -27,7 +33,7 @@ def succeed(folder: Folder, launch: Launch) -> Launch | None:
         with socket.socket(fileno=os.dup(0)) as older:
             has_lock = take_over(folder, sockets, launch.older_password, older) is not None
     else:
-        has_lock = _await_turn(folder, sockets, launch.knows_secrets)
+        has_lock = _await_turn(folder, sockets, launch)
     if not has_lock:
         return None
     with suppress(OSError):  # the process that started this one was killed
@@ -38,18 +44,19 @@ def succeed(folder: Folder, launch: Launch) -> Launch | None:
     return launch._replace(sockets=[each.detach() for each in listening])
 
 
-def may_start(folder: Folder, knows_secrets: bool) -> bool:
-    """After a server with passwords, only a process that knows them starts the next."""
-    return knows_secrets or WITHHELD not in folder.kept_keywords()
+def may_start(folder: Folder, knows_secrets: bool, given: Collection[str] = ()) -> bool:
+    """After a server with passwords, only a process that knows them starts the next, or one that has `given` each."""
+    withheld = [name for names in folder.kept_keywords().get(WITHHELD, []) for name in names]
+    return knows_secrets or all(name in given for name in withheld)
 
 
-def _await_turn(folder: Folder, sockets: Sockets | None, knows_secrets: bool) -> bool:
+def _await_turn(folder: Folder, sockets: Sockets | None, launch: Launch) -> bool:
     """Wait until this process has the lock, which is True, or another server listens."""
-    for _ in range(control.MAX_CONNECTS):
+    for attempt in range(control.MAX_CONNECTS):
         if not folder.has_users():  # the process that started this one was killed
             return False
         if (lock := folder.lock_server()) is not None:
-            if may_start(folder, knows_secrets):
+            if may_start(folder, launch.knows_secrets, launch.directives if attempt >= FIRST_CHOICE_ATTEMPTS else ()):
                 return True
             os.close(lock)
         with suppress(ConnectionError, FileNotFoundError):
