@@ -35,13 +35,6 @@ if TYPE_CHECKING:
     import redis.asyncio
 
 MAX_LINGER_S: Final = 365 * 24 * 3600
-_CONNECTION_CLASSES: Final = ("Connection", "UnixDomainSocketConnection", "ConnectionPool")
-#: The classes of redis-py from which ours derive, by their modules.
-_BASES: Final = {
-    "redis.client": ("Redis",),
-    "redis.connection": _CONNECTION_CLASSES,
-    "redis.asyncio.connection": _CONNECTION_CLASSES,
-}
 
 
 @cache
@@ -52,12 +45,12 @@ def _with_redis_py(name: str) -> ModuleType:
 
 
 def _is_redis_py_replaced() -> bool:
-    """Whether a test has put a mock in place of a module or a class.  Our classes would derive from it for good."""
+    """Whether a test has put a mock in place of a module or a class.  Our classes would keep it for good."""
     present = [(name, module) for name, module in sys.modules.copy().items() if name.partition(".")[0] == "redis"]
     if any(getattr(getattr(module, "__spec__", None), "name", None) != name for name, module in present):
         return True
-    bases = [getattr(sys.modules.get(module), name, object) for module, names in _BASES.items() for name in names]
-    return not all(isinstance(each, type) and each.__module__.startswith(("redis.", "builtins")) for each in bases)
+    kinds = {type(each) for name, module in present if name != "redis" for each in vars(module).copy().values()}
+    return any(kind.__module__ in ("unittest.mock", "mock.mock") for kind in kinds)
 
 
 if not _is_redis_py_replaced():

@@ -97,7 +97,7 @@ store()
     "after an open under mocks of the classes of redis-py": """
 import redis
 from unittest import mock
-with mock.patch("redis.client.Redis"), mock.patch("redis.connection.Connection"), miniredis.open("data") as db:
+with mock.patch("redis.retry.Retry"), mock.patch("redis.connection.Connection"), miniredis.open("data") as db:
     assert db.tcp_url
 store()
 """,
