@@ -156,7 +156,7 @@ class ClusterService(Service):
         addresses = bind_addresses(self.engine.config.words("bind"))
         for host, is_optional in addresses:
             try:
-                self.bus.listen(port, host)
+                self.bus.listen(port, host, addresses)
                 bound += 1
             except CannotListenError as problem:
                 if not is_optional:

@@ -11,7 +11,7 @@ from typing import Any, Final
 from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
 from twisted.internet.defer import Deferred, succeed
 from twisted.internet.error import CannotListenError
-from twisted.internet.interfaces import IListeningPort, IReadDescriptor
+from twisted.internet.interfaces import IListeningPort, IReactorSocket, IReadDescriptor
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 from zope.interface import implementer
@@ -92,6 +92,20 @@ def bind_tcp(host: str, port: int, backlog: int, keepalive_s: int | None = None)
         listening.close()
         raise
     return listening
+
+
+def listen_among(reactor: Any, factory: Any, host: str, port: int, addresses: list[tuple[str, bool]]) -> Any:
+    """Twisted's port at one of the `bind_addresses`.  Raises CannotListenError.
+
+    On Linux, its socket for `::` takes IPv4 too, and would collide with the IPv4 addresses of the same list.
+    """
+    if host != "::" or all(":" in each for each, _ in addresses) or not IReactorSocket.providedBy(reactor):
+        return reactor.listenTCP(port, factory, interface=host)
+    try:
+        with bind_tcp(host, port, socket.SOMAXCONN) as listening:  # the reactor makes a copy
+            return reactor.adoptStreamPort(listening.fileno(), listening.family, factory)
+    except OSError as problem:
+        raise CannotListenError(host, port, problem) from problem
 
 
 @implementer(IReadDescriptor)

@@ -12,7 +12,7 @@ from twisted.internet.error import CannotListenError
 
 from miniredis.dispatch.executor import Engine
 from miniredis.server.endpoint import close_port, close_ports
-from miniredis.server.listener import ListenFailed, bind_addresses, skip_optional
+from miniredis.server.listener import ListenFailed, bind_addresses, listen_among, skip_optional
 from miniredis.web.figures import ProcessFigures
 from miniredis.web.origin import is_loopback
 
@@ -71,9 +71,10 @@ class WebService(Service):
             self.engine.log("notice", f"HTTP ({name}) on a socket from systemd")
         if given:
             return
-        for host, is_optional in bind_addresses(config.words(f"{name}-bind")):
+        addresses = bind_addresses(config.words(f"{name}-bind"))
+        for host, is_optional in addresses:
             try:
-                self._ports.append(self.reactor.listenTCP(port, QuietSite(resource, self.reactor), interface=host))
+                self._ports.append(listen_among(self.reactor, QuietSite(resource, self.reactor), host, port, addresses))
             except Exception as problem:
                 if is_optional and isinstance(problem, CannotListenError):
                     skip_optional(self.engine.problems, problem)

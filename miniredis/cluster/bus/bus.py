@@ -34,6 +34,7 @@ from miniredis.cluster.protocol.participant import Participant
 from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.private_names import unsent_bytes
 from miniredis.server.endpoint import close_ports
+from miniredis.server.listener import listen_among
 from miniredis.server.outgoing import OutgoingProtocol, Wrap, describe_failure, remedy_for, without_tls
 
 #: The default limit for frames that wait for a slow peer; the configuration can change it.
@@ -345,10 +346,10 @@ class Bus:
         self._lines: list[bytes] = []
         self._frames: dict[tuple[Dialect, bool], bytes] = {}
 
-    def listen(self, port: int, interface: str) -> None:
-        """Listen on a port.  Raises Twisted's CannotListenError."""
+    def listen(self, port: int, interface: str, addresses: list[tuple[str, bool]]) -> None:
+        """Listen at one of these addresses.  Raises Twisted's CannotListenError."""
         self._is_stopped = False
-        self._ports.append(self.reactor.listenTCP(port, Listening(self), interface=interface))
+        self._ports.append(listen_among(self.reactor, Listening(self), interface, port, addresses))
 
     def connect(self, node: ClusterNode, timeout_s: float) -> Link | None:
         link = BusLink(self, node, self.now_ms())
