@@ -126,9 +126,9 @@ def _wait_start(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
 
 
 def _select(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
-    chosen = select_replica(sentinel, primary, now_ms, is_forced=primary.is_forced)
-    if chosen is None and _awaits_information(sentinel, primary, now_ms):
+    if _awaits_information(sentinel, primary, now_ms):
         return
+    chosen = select_replica(sentinel, primary, now_ms, is_forced=primary.is_forced)
     if chosen is not None and fencing.is_needed(primary, chosen):
         primary.fence = fencing.begin(sentinel, primary)
         if primary.fence is not None:

@@ -350,3 +350,15 @@ async def test_a_sentinel_that_has_forgotten_an_origin_does_not_prefer_the_copy_
     await sentinel.boot()
     await full.shows(30, role="master")
     assert await full.run("DBSIZE") == 1
+
+
+async def test_a_single_sentinel_waits_for_the_information_of_the_better_replica(site):
+    primary, better = await start_pair(site, replica_priority=1)
+    await site.start_replica(primary)
+    sentinel = await site.start_sentinel(primary)
+    await site.sleep(6)  # the last INFO is too old for a choice now
+    primary.kill()
+    await site.sleep(0.7)
+    better.stall(0.7)
+    await site.until(lambda: "+selected-slave" in sentinel.log())
+    await better.shows(10, role="master")
