@@ -525,8 +525,9 @@ class AofFiles:
         has_data = [
             name for name in strays if not (_is_temporary(name) or name.endswith(segments) or self._is_empty(name))
         ]
-        # A rewrite enters its increment before it writes a base.
+        # A rewrite enters its increment before it writes a base.  So a base beside an unlisted one is of a later log.
         is_rewrite = len(self.manifest.increments) > 1 and all(name.endswith(names.BASES) for name in has_data)
+        is_rewrite = is_rewrite and not any(name.endswith(names.INCREMENT) for name in strays)
         is_interrupted = (is_rewrite or not has_data) and not self.may_lack_lines()
         found = [name for name in strays if is_interrupted or _is_temporary(name) or self._is_empty(name)]
         if only_segments:

@@ -310,6 +310,21 @@ def test_files_that_an_older_manifest_has_unlisted_do_not_look_newer_than_the_ne
     assert (keys_of(server), server.engine.problems.listed()) == ({b"before", b"n", b"after"}, [])
 
 
+def test_a_copy_from_the_middle_of_a_rewrite_lets_no_newer_base_be_deleted(tmp_path: Path) -> None:
+    (folder := tmp_path / "data").mkdir()
+    server = serve(folder)
+    server.client().run("BGREWRITEAOF")
+    shutil.copytree(folder / "appendonlydir", tmp_path / "older", ignore=shutil.ignore_patterns("temp-*"))
+    server.wait_for_child()
+    server.client().run("SET newer-key 1")
+    server.client().run("BGREWRITEAOF")
+    server.wait_for_child()
+    assert server.persistence.stop(False)
+    shutil.copytree(tmp_path / "older", folder / "appendonlydir", dirs_exist_ok=True)
+    serve(folder)
+    assert any(b"newer-key" in path.read_bytes() for path in folder.glob("*/*"))
+
+
 def test_a_deleted_folder_is_not_made_again(tmp_path: Path) -> None:
     (folder := tmp_path / "data").mkdir()
     server = serve(folder)
