@@ -134,6 +134,11 @@ def is_in_background() -> bool:
     return is_in_worker() or (_background is not None and _background.is_this_thread())
 
 
+def is_frozen() -> bool:
+    """Whether Python is ending, and has stopped the reactor's thread.  That of a forked child's parent goes on."""
+    return sys.is_finalizing() and (_background is None or _background.process_id == os.getpid())
+
+
 def background() -> Background:
     """The background reactor of this process, started at its first use."""
     global _background

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import sys
 from typing import Any
 
 from redis.connection import Connection
 
-from miniredis.testing.background import OWN_THREAD, is_in_background
+from miniredis.testing.background import OWN_THREAD, is_frozen, is_in_background
 
 
 class ThreadConnection(Connection):
@@ -26,7 +25,7 @@ class ThreadConnection(Connection):
 
 
 def _refuse_if_unanswerable() -> None:
-    if sys.is_finalizing():
+    if is_frozen():
         raise RuntimeError("the thread of the server does not run while Python ends")
     if is_in_background():
         raise RuntimeError(OWN_THREAD)

@@ -41,3 +41,21 @@ owner = Owner(client.ping, server.time, client.close, server.stop)
 @pytest.mark.parametrize("program", [IN_A_THREAD, IN_MEMORY], ids=["thread", "memory"])
 def test_commands_are_refused_and_the_server_can_be_stopped(program: str) -> None:
     assert run_python("-c", OWNER + program) == "refused refused done done "
+
+
+IN_A_CHILD = """
+import warnings
+warnings.simplefilter("ignore")
+server = MiniRedis("thread").start()
+client = server.client()
+if child := os.fork():
+    os.waitpid(child, 0)
+else:
+    client.ping()  # a new connection of redis-py imports, which fails at the end
+    owner = Owner(client.ping)
+"""
+
+
+@pytest.mark.slow
+def test_the_server_of_the_parent_answers_the_last_destructors_of_a_child() -> None:
+    assert run_python("-c", OWNER + IN_A_CHILD) == "done "
