@@ -138,6 +138,7 @@ class Startup:
             except OSError as problem:
                 raise inaccessible(problem, self.files.folder()) from None
         self.checkpoints.load_uses()
+        self.checkpoints.room.outdate()
         if not self.checkpoints.is_passive:
             engine.config.follow(["aof-history-seconds", "appendonly"], self.history.warn_without_log)
             engine.config.follow(["hot-memory", "save"], self.snapshots.warn_if_not_kept)

@@ -113,6 +113,10 @@ class Room(RoomPolicy):
         self._store.grant(policy.warm_bytes(now), policy.unsaved_limit(now))
         return now
 
+    def outdate(self) -> None:
+        """Note a change of the data that no command has made, such as a load of segments."""
+        self._updated_at = -1
+
     def update_if_changed(self) -> Figures:
         is_current = self._updated_at == self._engine.effects.dirty and self.figures.free == self._space.size
         return self.figures if is_current else self.update()

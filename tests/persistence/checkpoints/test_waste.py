@@ -2,6 +2,7 @@
 
 import pytest
 
+from miniredis.persistence.checkpoints.segment_files import SegmentFiles
 from miniredis.resp.errors import ReplyError
 from persistence.checkpoints.metered import SETTINGS
 from persistence.checkpoints.test_problems import listed
@@ -155,3 +156,18 @@ def test_small_changes_that_rewrite_whole_values_are_a_problem_until_hot_memory_
     written()
     server.rest(61)
     assert written() < DATA_BYTES / 10 and listed(server) == []
+
+
+def test_the_first_write_after_a_start_is_judged_by_all_loaded_data(folder, monkeypatch):
+    def measure_and_load(self, *arguments):
+        """The server may measure between two slices of the load."""
+        if not measured:
+            measured.append(self._room.update())
+        return load(self, *arguments)
+
+    filled(folder)
+    folder.stop()
+    load, measured = SegmentFiles.load, []
+    monkeypatch.setattr(SegmentFiles, "load", measure_and_load)
+    server = folder.start(maxdisk=DATA_BYTES * 3 // 4)
+    assert isinstance(server.call("SET k v"), ReplyError)
