@@ -436,7 +436,10 @@ class Import:
             numbers = map(str, count(1))
             for (_, records), ids in self._source.batches(Findings(), self._shaper.is_json, own):
                 for record, name in zip(records, ids if own else numbers, strict=False):
-                    if other := other_id(record, column, name):
+                    other = other_id(record, column, name)
+                    # The user has said that no row has moved, so a rank may have.
+                    is_rank = own is None and not id_columns([column]) and self._is_row_number(other)
+                    if other and not is_rank:
                         is_sure = own is None or bool(id_columns([column]))
                         choice = "" if is_sure else f" if they come from it, else --key {shlex.quote(str(own))}"
                         raise TransferError(
@@ -452,6 +455,9 @@ class Import:
                         f"--update: {found}, so nothing was changed.  If the keys do come from {shown(own)}, give --key"
                         f" {shlex.quote(own)}"
                     )
+
+    def _is_row_number(self, text: str | None) -> bool:
+        return text is not None and text.isdecimal() and len(text) < 20 and 1 <= int(text) <= self._source.count
 
     def _unique_id_column(self) -> str | None:
         """A column with a gap or a repetition is passed over, unless the keys would be taken for its values."""

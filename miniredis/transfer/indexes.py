@@ -220,20 +220,22 @@ def read_index(database: Database, name: bytes) -> Index | None:
     is_json = definition[b"key_type"] == b"JSON"
     fields: list[Field] = []
     schema: list[str] = []
+    takes_options = False
     for described in info[b"attributes"]:
         words = [_text(each) for each in described]
         about = pairs(words)
         flags = tuple(each for each in words[6:] if each in _FIELD_FLAGS)
-        if schema and is_like_option(about["identifier"]) and schema[-1] not in ("SORTABLE", "NOINDEX"):
+        if takes_options and is_like_option(about["identifier"]):
             schema.append("SORTABLE")
         schema += _field_words(about, flags, is_sortable="SORTABLE" in words[6:])
+        takes_options = about["type"] in ("TEXT", "TAG") and schema[-1] not in ("SORTABLE", "NOINDEX")
         place = _place_of(about["identifier"]) if is_json else (about["identifier"],)
         if place is not None:
             vector = int(about.get("dim", 0)), about.get("data_type", "FLOAT32")
             metric = [each for each in [about.get("distance_metric", "COSINE")] if each != "COSINE"]
             separator = about.get("SEPARATOR") or ","
             own = ["SEPARATOR"] * bool(is_json and about.get("SEPARATOR"))
-            options = (*flags, *metric, *own)
+            options = (*flags, *metric, *own, *["WEIGHT"] * (about.get("WEIGHT", "1") != "1"))
             fields.append(Field(place, about["attribute"], about["type"], *vector, separator, options))
     settings = [word for each in _INDEX_SETTINGS if each in definition for word in (each.upper(), definition[each])]
     if (stopwords := info.get(b"stopwords_list")) is not None:

@@ -23,6 +23,8 @@ from miniredis.transfer.sorting import sorted_on_disk
 #: The first of these that tells the records apart gives the keys, in upper or lower case.  MongoDB writes `_id.$oid`.
 ID_COLUMNS: Final = (KEY_COLUMN, "id", "_id", "_id.$oid", "key", "uuid", "sku")
 PROVING_RECORDS: Final = 3
+#: What a key keeps of its cell, but the stored number does not: the separator in 1,001 and the zeros in 007.
+_NOT_IN_NUMBER: Final = re.compile(r"(?<=\d)[,.'\u2019\s](?=\d{3}(\D|$))|^0+(?=\d)")
 REMEDY: Final = "name the column of the keys with --key, or number the records with --append"
 
 
@@ -99,7 +101,7 @@ def other_id(stored: Record, column: str, *ids: object) -> str | None:
         value = value["$oid"]
     if value is None or value == "":
         return None
-    ids = *ids, *[re.sub(r"(?<=\d)[,.' ](?=\d{3}(\D|$))", "", str(each)) for each in ids]  # the key 1,001 of 1001
+    ids = *ids, *[_NOT_IN_NUMBER.sub("", str(each)) for each in ids]
     for each in ids:
         with suppress(ValueError, TypeError):  # a JSON document keeps a number, not its digits
             if not isinstance(value, str) and float(value) == float(str(each)):

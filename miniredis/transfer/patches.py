@@ -5,10 +5,11 @@ A table has neither nesting nor types.  So the row takes them from the stored do
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
 from miniredis.transfer.columns import TRUTHS, Type
 from miniredis.transfer.database import Database
@@ -17,6 +18,9 @@ from miniredis.transfer.records import Number, Record, holder_of, is_too_deep, p
 from miniredis.transfer.report import shown
 
 Path = tuple[str, ...]
+_COMMA_IN_NUMBER: Final = re.compile(r"\d,\d")
+#: An amount such as 25,000, or a list as Python or PostgreSQL writes it.
+_NO_PLAIN_LIST: Final = re.compile(r"\d,\d{3}(?!\d)|^\s*[\[{]")
 
 
 def stored_documents(database: Database | None, keys: list[bytes]) -> list[Record]:
@@ -50,9 +54,6 @@ class Patcher:
             is_indexed_list = field is not None and field.place[-1] is None
             cell, old = str(cells[name]), holder.get(member)
             is_one_number = isinstance(value, Number) and (is_indexed_list or isinstance(old, list))
-            if is_one_number and "," in cell and name not in self._fixed:
-                remedy = f"write several as [38, 40], or give --type {shlex.quote(f'{name}=number')} for one"
-                raise ValueError(f"a comma in the list {shown(name)} may separate numbers; {remedy}")
             # An option gives the type of the elements, but leaves the list a list.
             is_element = is_one_number or (is_indexed_list and isinstance(value, str))
             may_change = cells[name] and (is_element or name not in self._fixed)
@@ -67,6 +68,8 @@ class Patcher:
                 typed = _like(old, value, cell, splits)
                 if typed is not value and not (field and field.flaw(_nested(path, typed), is_json=True)):
                     value = typed
+            if isinstance(value, list) and name not in self._fixed and not _is_json(cell):
+                _refuse_doubtful_commas(name, cell, value)
             if (value is not None or member in holder) and not _put(patch, path, value):
                 patch[name] = value
         return patch
@@ -83,6 +86,22 @@ class Patcher:
             if not isinstance(holder, dict):
                 return ()
         return path
+
+
+def _is_json(cell: str) -> bool:
+    with suppress(ValueError, RecursionError):
+        return isinstance(parse_json(cell), list)
+    return False
+
+
+def _refuse_doubtful_commas(name: str, cell: str, elements: list[object]) -> None:
+    """Raise `ValueError` if the cell can be read as other elements than these."""
+    has_numbers = any(isinstance(each, Number) for each in elements)
+    if has_numbers and _COMMA_IN_NUMBER.search(cell):
+        remedy = f"write several as [38, 40] and one as [42.5], or give --type {shlex.quote(f'{name}=number')}"
+        raise ValueError(f"a comma in the list {shown(name)} may be part of a number; {remedy}")
+    if len(elements) > 1 and _NO_PLAIN_LIST.search(cell):
+        raise ValueError(f'a comma in the list {shown(name)} may separate nothing; write the cell as ["a", "b"]')
 
 
 def _nested(path: Path, value: object) -> Record:

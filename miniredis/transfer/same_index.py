@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from miniredis.resp.quoting import quote
 from miniredis.transfer.columns import Type
 from miniredis.transfer.importing import derived_index
 from miniredis.transfer.indexes import Field, Index, dotted
@@ -18,6 +19,11 @@ from miniredis.transfer.records import Record, value_of
 from miniredis.transfer.report import TransferError, shown
 
 _TYPES: Final = {"NUMERIC": Type.NUMBER, "TEXT": Type.TEXT, "TAG": Type.TAG, "GEO": Type.GEO}
+
+
+def _typed(word: str) -> str:
+    """A word as redis-cli and `miniredis shell` read it."""
+    return shlex.quote(word) if word.replace("\t", " ").isprintable() else quote(word.encode()).decode()
 
 
 class Needs(NamedTuple):
@@ -110,7 +116,7 @@ class SameIndex:
             if (difference := self._difference(index)) and (nested := self._flattened(index)):
                 lines.append(f"A table cannot keep the nesting of {shown(nested)} for the index: export to JSON Lines.")
             elif difference:
-                command = " ".join(shlex.quote(word) if word.isprintable() else shown(word) for word in index.creation)
+                command = " ".join(map(_typed, index.creation))
                 lines.append(f"An import cannot derive {difference}.  Create the index before it: {command}")
         return lines
 

@@ -91,15 +91,42 @@ def test_a_cell_that_may_be_one_number_or_two_changes_no_list(desk, index):
     assert desk.load("id;sizes\n1;[38, 40]\n", *update) == 0 and desk.documents()["shop:1"]["sizes"] == [38, 40]
 
 
+@pytest.mark.parametrize(
+    ("stored", "cell"), [("[42]", "42,5"), ("[42]", "1,299.00"), ('["a"]', "$25,000 or more"), ('["a"]', "['b', 'c']")]
+)
+def test_a_doubtful_comma_changes_no_list_whatever_the_other_cells_are(desk, stored, cell):
+    desk.load(f'{{"id": 1, "l": {stored}}}\n{{"id": 2, "l": {stored}}}', "--index", name="shop.jsonl")
+    assert desk.load(f"id;l\n1;{stored}\n2;{cell}\n", "--update") == 1 and "a comma in the list" in desk.output
+    assert desk.documents()["shop:2"]["l"] == json.loads(stored)
+
+
+def test_row_keys_update_a_rank_that_was_in_the_order_of_the_rows(desk):
+    desk.load("team,rank\nAjax,1\nPSV,2\nAZ,3\n")
+    assert desk.load("team,rank\nAjax,2\nPSV,1\nAZ,3\n", "--update", "--row-keys") == 0
+    assert desk.hashes()["shop:1"] == {"team": "Ajax", "rank": "2"}
+
+
+@pytest.mark.parametrize("start", ["1\u00a000", "1\u201900", "00"])
+def test_ids_that_were_converted_to_numbers_do_not_stop_an_update(desk, start):
+    desk.load(f"id;name\n{start}1;a\n{start}2;b\n", "--type", "id=number")
+    assert desk.load(f"id;name\n{start}3;c\n", "--update", "--key", "id", "--type", "id=number") == 0
+
+
 def test_a_key_with_fewer_colons_does_not_hide_the_column_of_the_keys(desk):
     desk.load("sku,ref,price\na:1,a:3,10\na:2,a:1,20\na:3,a:2,30\n")
     desk.client.hset("shop:meta", "updated", "today")
     assert desk.load("id,sku,price\na:1,a:3,31\n", "--update") == 2 and "Give --key sku" in desk.output
 
 
-@pytest.mark.parametrize("before", ["TEXT NOSTEM", "TAG CASESENSITIVE", "TEXT NOSTEM SORTABLE", "TEXT NOINDEX"])
+@pytest.mark.parametrize(
+    "before",
+    [
+        *("TEXT NOSTEM", "TEXT WEIGHT 5", "TEXT NOSTEM SORTABLE", "TEXT NOINDEX", "TAG CASESENSITIVE SEPARATOR \t"),
+        "TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+    ],
+)
 def test_the_printed_index_can_be_created_if_a_field_is_named_like_an_option(desk, before):
-    desk.client.execute_command(f"FT.CREATE shop PREFIX 1 shop: SCHEMA title {before}")
+    desk.client.execute_command(*f"FT.CREATE shop PREFIX 1 shop: SCHEMA title {before}".split(" "))
     desk.client.execute_command("FT.ALTER shop SCHEMA ADD weight NUMERIC")
     desk.client.hset("shop:1", mapping={"title": "tea", "weight": 5})
     desk.export("shop.csv")
