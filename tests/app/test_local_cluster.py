@@ -54,14 +54,14 @@ class NodeLinks(TargetLinks):
     def give_back(self, target: Target) -> None: ...
 
 
-def form(joined: MemoryCluster, access: Access | None = None) -> list[Any]:
+def form(joined: MemoryCluster, access: Access | None = None, was_interrupted: bool = False) -> list[Any]:
     def wait(seconds: float) -> Deferred[None]:
         joined.run(seconds)
         return succeed(None)
 
     outcome: list[Any] = []
     forming = Forming(NodeLinks(joined), list(joined.nodes), wait, access)
-    forming.reach().addCallback(lambda _: forming.run()).addBoth(outcome.append)
+    forming.reach().addCallback(lambda _: forming.run(was_interrupted)).addBoth(outcome.append)
     return outcome
 
 
@@ -76,6 +76,17 @@ def test_nodes_form_a_cluster(count: int) -> None:
     assert sum(node.view.myself.is_replica for node in nodes) == count - count_primaries(count)
     # Forming a cluster that exists already changes nothing.
     assert form(joined) == [None]
+
+
+def test_an_interrupted_forming_is_finished(monkeypatch: pytest.MonkeyPatch) -> None:
+    joined = MemoryCluster()
+    for _ in range(6):
+        joined.add()
+    with monkeypatch.context() as patch:
+        patch.setattr(Forming, "_follow", lambda self: None)
+        form(joined)
+    assert form(joined, was_interrupted=True) == [None]
+    assert sum(node.view.myself.is_replica for node in nodes_of(joined)) == 3
 
 
 def test_more_nodes_than_the_cluster_has_are_refused() -> None:
@@ -121,6 +132,7 @@ class NotedProcess:
     args: list[str]
     signals: list[str]
     status: int | None = None
+    pid: int = 77
 
     def poll(self) -> int | None:
         return self.status
@@ -182,6 +194,20 @@ def test_each_node_has_a_process_and_a_folder(monkeypatch: pytest.MonkeyPatch, t
     assert not stopped
     reactor.end(reactor.spawned[3])
     assert len(stopped) == 1
+
+
+def test_a_node_is_not_killed_while_it_saves_and_a_kill_is_a_failure(monkeypatch, tmp_path):
+    parent, reactor = local(monkeypatch, tmp_path)
+    parent.startService()
+    lines = noted(parent, monkeypatch)
+    (snapshot := tmp_path / "8003" / f"temp-{reactor.spawned[3].pid}.rdb").touch()
+    parent.stopService()
+    reactor.end(*reactor.spawned[:3])
+    reactor.advance(11)
+    assert (reactor.signals[4:], parent.has_failed) == ([], False)
+    snapshot.unlink()
+    reactor.advance(10)
+    assert (reactor.signals[4:], parent.has_failed) == (["KILL"], True) and "may be lost" in lines[-1]
 
 
 def store_nodes(folder: Path, clusters: list[range]) -> None:

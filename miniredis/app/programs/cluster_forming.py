@@ -86,10 +86,10 @@ class Forming:
             raise
 
     @inlineCallbacks
-    def run(self) -> Any:
+    def run(self, was_interrupted: bool = False) -> Any:
         """Create the cluster and wait until all nodes report it as ok; call `reach` first.
 
-        Nodes that already form a cluster are not changed.
+        Nodes that already form a cluster are not changed, unless that forming `was_interrupted`.
         """
         try:
             new, count = [], 0
@@ -107,6 +107,8 @@ class Forming:
             elif new:
                 advice = "Give the first port of that cluster, put that node's folder back, or give an empty folder"
                 raise FormingFailed(f"dir has a cluster already, but none of its nodes on port {new[0]}. {advice}")
+            elif was_interrupted:
+                yield self._follow()
             for number in range(len(self.ports)):
                 yield self._until(number, b"INFO", b"cluster_state:ok", 1)
         finally:

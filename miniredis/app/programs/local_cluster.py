@@ -13,12 +13,14 @@ import tempfile
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from itertools import count, takewhile
+from pathlib import Path
 from typing import Any, Final
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, DeferredList
-from twisted.internet.task import deferLater
+from twisted.internet.task import LoopingCall, deferLater
 from twisted.logger import Logger, LogLevel
 from twisted.python.failure import Failure
 
@@ -39,6 +41,7 @@ from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE
 from miniredis.modules.files import is_file_name
 
 FIRST_PORT: Final = 30001
+#: A node that is told to stop is killed after this time, unless it is writing a snapshot.
 KILL_AFTER_S: Final = 10.0
 #: How often the parent looks whether a node has exited.
 POLL_S: Final = 0.05
@@ -48,6 +51,8 @@ LOG: Final = "log"
 LAST_LINES: Final = 10
 #: A node writes this file once it has its port.  Until then another server may answer there.
 PORT_FILE: Final = "port"
+#: This file is in the folder of the first node until the replicas of a new cluster have their primaries.
+FORMING_FILE: Final = "forming"
 RUN_NODE: Final = "from miniredis.app.main import run_node; run_node()"
 #: Directives that the nodes do not get; the lines of an `include` are part of the configuration already.
 OF_PARENT: Final = (
@@ -168,7 +173,7 @@ class LocalCluster(Service):
         self.nodes: list[NodeProcess] = []
         self.on_ready: Deferred[None] = Deferred()
         self.is_formed = False
-        #: The cluster could not be created: the parent exits with a non-zero status.
+        #: The cluster could not be created, or a node could not save: the parent exits with a non-zero status.
         self.has_failed = False
         self._stopping = False
         self._temporary = ""
@@ -198,12 +203,17 @@ class LocalCluster(Service):
         elif more := self._stored_partners(ports[-1]):
             self.log_line(f"The cluster in {folder} has {len(more)} more nodes, which are started too", "warning")
             ports += more
-        text = node_config(self.config)
+        text, is_new = node_config(self.config), not self._temporary and not any(map(self._stored_view, ports))
         for port in ports:
             self._start_node(port, os.path.join(folder, str(port)), text)
+        if is_new:
+            self._forming_file().touch()
         self.log_line(f"Starting {len(self.nodes)} nodes in {folder}")
         self._poll_nodes()
         self._try_to_reach(START_TRIES)
+
+    def _forming_file(self) -> Path:
+        return Path(self.nodes[0].folder, FORMING_FILE)
 
     def _needs_temporary_folder(self) -> bool:
         if any(line.name == "dir" for line in self.config.loaded_lines):
@@ -275,11 +285,14 @@ class LocalCluster(Service):
 
     def _form(self, forming: Forming) -> None:
         if not self._stopping:
-            forming.run().addCallbacks(self._formed, lambda failure: self._give_up(failure.getErrorMessage()))
+            formed = forming.run(was_interrupted=self._forming_file().exists())
+            formed.addCallbacks(self._formed, lambda failure: self._give_up(failure.getErrorMessage()))
 
     def _formed(self, _: None) -> None:
         ports = self.ports()
         self.is_formed = True
+        with suppress(OSError):
+            self._forming_file().unlink()
         if web_port := self.config.int("web-port"):
             self.log_line(
                 f"Each node has a console with the keys of all: ports {web_port} to {web_port + len(ports) - 1}"
@@ -305,27 +318,38 @@ class LocalCluster(Service):
         """Log that a node has exited, with the end of its log, because a temporary folder is deleted soon."""
         if self._stopping or not self.running:
             return
-        self.log_line(f"The node on port {node.port} has ended. The end of its log:", "warning")
-        for line in node.last_words():
-            self.log_line(f"  {line}", "warning")
+        self._show_end_of(node, "has ended")
         if not self.is_formed:
             self._give_up(f"the node on port {node.port} has ended")
+
+    def _show_end_of(self, node: NodeProcess, event: str) -> None:
+        self.log_line(f"The node on port {node.port} {event}. The end of its log:", "warning")
+        for line in node.last_words():
+            self.log_line(f"  {line}", "warning")
 
     def stopService(self) -> Deferred[Any]:
         self.running = 0
         self._stopping = True
         for node in self.nodes:
             operating_system.stop_dependent(node.process)
-        killing = self.reactor.callLater(KILL_AFTER_S, self._kill)
+        killing = LoopingCall(self._kill)
+        killing.clock = self.reactor
+        killing.start(KILL_AFTER_S, now=False).addErrback(partial(self._log.failure, "The nodes cannot be killed"))
 
         def done(result: object) -> None:
-            if killing.active():
-                killing.cancel()
+            if killing.running:
+                killing.stop()
             if self._temporary:
                 shutil.rmtree(self._temporary, ignore_errors=True)
 
         return DeferredList([node.ended for node in self.nodes]).addCallback(done)
 
     def _kill(self) -> None:
-        for node in self.nodes:
+        for node in [node for node in self.nodes if not node.is_gone]:
+            if not self._temporary and Path(node.folder, f"temp-{node.process.pid}.rdb").exists():
+                self.log_line(f"The node on port {node.port} is still saving")
+                continue
             node.process.kill()
+            if not self._temporary:
+                self.has_failed = True
+                self._show_end_of(node, "has not stopped, and is killed, so its latest writes may be lost")
