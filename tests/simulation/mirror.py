@@ -113,7 +113,9 @@ class Mirror:
         for place in [place for place in places_of(self.engine) if self.site.area_of(place) == area]:
             database, key = self.engine.keyspace.databases[place[0]], place[1]
             address = place != DEFINITIONS and database.table.address(key)
-            record = address and (database.table.backing, address, database.expiry(key), database.kept.contains(key))
+            # The address of a value in pages has no checksum, and a later segment may get the same slot.
+            segment = address and database.table.backing.segment_of(address)
+            record = address and (segment, address, database.expiry(key), database.kept.contains(key))
             if not record or known.get(place, [None])[0] != record:
                 known[place] = record, state_at(self.engine, place)
             found[place] = known[place][1]
