@@ -161,7 +161,7 @@ def argument_of(given: str, directives: Directives | None = None) -> Argument:
         return Argument(Kind.FOREIGN, given, path=path, user=user, address=server.address)
     if is_used:
         return Argument(Kind.FOREIGN, given, path=path, user="another server")
-    if folder.was_opened() and not files.has_rival_snapshot():  # else Redis has used it since
+    if folder.was_opened() and not files.rival_snapshot():  # else Redis has used it since
         return Argument(Kind.CLOSED, given, path=path)
     return Argument(Kind.FOREIGN if files.exist() else Kind.NOTHING, given, path=path)
 

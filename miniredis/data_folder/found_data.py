@@ -13,7 +13,7 @@ from miniredis.data_folder import names
 from miniredis.data_folder.folder import Directives, Folder
 from miniredis.data_folder.log_lock import is_locked
 from miniredis.data_folder.served_names import FileNames
-from miniredis.data_folder.settings import AUX_BYTES
+from miniredis.data_folder.settings import AUX_BYTES, is_written_without_log
 from miniredis.operating_system.other_processes import has_writer
 
 LISTING_S: Final = 0.05
@@ -84,7 +84,8 @@ class DataFiles:
         newest_log = max(logs, key=_log_time, default=self.manifest)
         own_log_time = max(_log_time(self.manifest), _changed(self.single_log))
         is_superseded = _log_time(newest_log) < _saved_s(self.snapshot) and not _is_written(newest_log)
-        if _log_time(newest_log) > own_log_time and (own_log_time or not is_superseded):
+        is_newer = newest_log != self.manifest and _log_time(newest_log) > own_log_time  # a server may be writing
+        if is_newer and (own_log_time or not is_superseded):
             folder, name = os.path.split(newest_log.removesuffix(names.MANIFEST))
             return {"appenddirname": os.path.basename(folder), "appendfilename": name}
         newest = max([self.snapshot, *snapshots], key=lambda path: (_saved_s(path), _changed(path)))
@@ -95,11 +96,20 @@ class DataFiles:
             return {"dbfilename": os.path.basename(newest)}
         return {}
 
-    def has_rival_snapshot(self) -> bool:
-        """Whether Redis has saved a snapshot after the log's last write.  Ours say themselves how they relate to it."""
-        written = max(_log_time(self.manifest), _changed(self.single_log))
-        is_later = 0 < written < _changed(self.snapshot) and int(written) <= _saved_s(self.snapshot)
-        return is_later and not _aux(self.snapshot, b"log-state") and not self.is_log_on()
+    def rival_snapshot(self) -> str:
+        """The path of a snapshot that may be newer than the log, although a start would not load it; else empty.
+
+        That is one which Redis has saved after the log's last write.  Ours say themselves how they relate to the log,
+        so they count only under another name.
+        """
+        written, path = max(_log_time(self.manifest), _changed(self.single_log)), self.snapshot
+        if not os.path.exists(path) and not Folder(self._folder).was_opened():
+            path = max(self.snapshots(), key=_saved_s, default=path)
+        if _aux(path, b"log-state"):
+            is_later = path != self.snapshot and is_written_without_log(_head(path))
+        else:
+            is_later = written < _changed(path) and int(written) <= _saved_s(path)
+        return path if written and is_later and not self.is_log_on() else ""
 
     def is_snapshot_outdated(self) -> bool:
         """Whether there is a snapshot of Redis, and a log that has all its data."""

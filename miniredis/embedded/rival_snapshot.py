@@ -31,13 +31,14 @@ def reading_keywords(argument: Argument, directives: Directives, may_be_old: boo
     files = argument.files(directives)
     if "appendonly" in directives:
         return directives
-    snapshot, log = os.path.basename(files.snapshot), os.path.relpath(files.log(), argument.path).split(os.sep)[0]
-    if not files.has_rival_snapshot():
+    rival, log = files.rival_snapshot(), os.path.relpath(files.log(), argument.path).split(os.sep)[0]
+    snapshot = os.path.basename(rival or files.snapshot)
+    if not rival:
         if not files.is_snapshot_outdated():
             return directives
         if not files.is_log_on() and not Folder(argument.path).was_opened():  # a copy may have changed the times
             print(f"This is the data of {log}. Move that away if its server loads {snapshot}.", file=sys.stderr)
-    elif difference := _difference(argument.path, directives):
+    elif difference := _difference(argument.path, directives | {"dbfilename": [[snapshot]]}):
         raise ArgumentError(
             f"{argument.name} has other data in {snapshot} than in the older {log}: {difference}. "
             "Move the one away that its server does not load"

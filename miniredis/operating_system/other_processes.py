@@ -103,7 +103,8 @@ def server_in(folder: str) -> Listener | None:
         with suppress(OSError):  # it has ended, or belongs to another user
             if os.path.samestat(os.stat(f"/proc/{pid}/cwd"), wanted):
                 words = _read(f"/proc/{pid}/cmdline").replace("\0", " ").split()
-                program = "" if _SENTINEL_WORDS.intersection(words) else _program_of(pid, words)
+                is_subcommand = ("miniredis", "sentinel") in pairwise(map(os.path.basename, words))
+                program = "" if is_subcommand or _SENTINEL_WORDS.intersection(words) else _program_of(pid, words)
                 if program and (addresses := _addresses_of(pid)):
                     found.append(Listener(int(pid), program, _named_address(addresses, words)))
     return min(found, key=Listener.is_ours, default=None)

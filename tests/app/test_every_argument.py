@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 from contextlib import ExitStack
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -18,7 +19,9 @@ from miniredis import operating_system
 from miniredis.app.main import main
 from miniredis.app.programs import console
 from miniredis.app.shell.first_write import FirstWriteConnection
+from miniredis.data_folder import found_data
 from miniredis.data_folder.argument import argument_of
+from miniredis.embedded.control import ask_for_backup
 from miniredis.persistence import aof_files
 
 from oracle.servers import free_port, limited, until
@@ -556,3 +559,70 @@ def test_a_look_at_a_folder_with_an_unread_log_names_no_temporary_folder(run, st
         process.wait()
     errors = run("backup", tmp_path / "data", tmp_path / "backup")[2] + caplog.text
     assert "may lack writes of the log" in errors and "unread-1" not in errors
+
+
+def test_replicaof_in_the_shell_fills_the_folder_and_not_its_copy(start, tmp_path):
+    _, port, _ = start("miniredis")
+    session = FirstWriteConnection(argument_of(str(tmp_path / "new")), {}, 0, 2, is_session=True)
+    try:
+        assert list(session.run([b"REPLICAOF", b"127.0.0.1", b"%d" % port])) and not session.is_on_copy
+    finally:
+        session.leave()
+
+
+def test_a_command_that_fails_within_a_transaction_sets_the_status(run, tmp_path):
+    assert run("shell", tmp_path / "new", given="multi\nset a x\nincr a\nexec\n")[0] == 1
+    assert run("shell", tmp_path / "new", given="multi\nset a 1\nincr a\nexec\n")[0] == 0
+
+
+@pytest.mark.parametrize("name", ["miniredis", "redis8"])
+def test_a_leftover_log_does_not_pass_for_a_newer_snapshot_under_another_name(run, start, tmp_path, name):
+    for options, value in ((LOG, "old"), ([], "new")):
+        process, _, client = start(name, "--dbfilename", "shop.rdb", *options)
+        client.set("a", value)
+        stop(process)
+    if name == "miniredis":  # as after a copy of the folder
+        for path in (tmp_path / "data" / "appendonlydir").iterdir():
+            os.utime(path, (path.stat().st_mtime + 60,) * 2)
+    status, _, errors = run("backup", tmp_path / "data", tmp_path / "backup")
+    assert (status, "shop.rdb" in errors) == (1, True)
+
+
+def test_a_look_at_a_folder_that_has_lost_its_log_says_so(run, tmp_path, caplog):
+    with miniredis.open(tmp_path / "data") as db:
+        db.client().set("a", 1)
+    shutil.rmtree(tmp_path / "data" / "appendonlydir")
+    assert "appendonlydir is gone" in run("backup", tmp_path / "data", tmp_path / "backup")[2] + caplog.text
+
+
+def test_a_log_that_is_being_written_is_not_newer_than_itself(tmp_path, monkeypatch):
+    with miniredis.open(tmp_path) as db:
+        db.client().set("a", 1)
+    moments = count(2**32)
+    monkeypatch.setattr(found_data, "_log_time", lambda manifest: next(moments))
+    assert argument_of(str(tmp_path)).files().newer_names(chosen={}) == {}
+
+
+def test_a_backup_goes_on_if_the_application_closes_at_its_end(run, tmp_path, monkeypatch):
+    def ask_and_close(folder, target):
+        ask_for_backup(folder, target)
+        db.close()
+        raise ConnectionResetError
+
+    db = miniredis.open(tmp_path / "data")
+    db.client().set("a", 1)
+    monkeypatch.setattr("miniredis.app.programs.backup.ask_for_backup", ask_and_close)
+    assert run("backup", tmp_path / "data", tmp_path / "backup")[0] == 0
+    assert run("shell", tmp_path / "backup", "get", "a")[:2] == (0, "1\n")
+
+
+def test_the_subcommand_of_a_sentinel_is_not_the_server_of_its_folder(tmp_path):
+    (tmp_path / "sentinel.conf").write_text(f"port {(port := free_port())}\nbind 127.0.0.1\n")
+    words = [sys.executable, "-P", "-m", "miniredis", "sentinel", "sentinel.conf"]
+    with subprocess.Popen(**limited(words), env=ENVIRONMENT, cwd=tmp_path, stdout=subprocess.PIPE) as process:
+        try:
+            assert any(b"Ready to accept" in line for line in process.stdout)
+            with redis.Redis("127.0.0.1", port) as client:
+                assert client.ping() and not argument_of(str(tmp_path)).user
+        finally:
+            process.kill()

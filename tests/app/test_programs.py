@@ -150,6 +150,14 @@ def test_gencert_makes_no_second_authority(run: Run) -> None:
     assert (run("miniredis gencert")[0], Path("tls/ca.crt").read_bytes()) == (1, authority)
 
 
+def test_gencert_notices_a_missing_key_and_signs_nothing_with_an_expired_authority(run: Run) -> None:
+    run("miniredis gencert", "old", "--days", "0")
+    os.unlink("old/server.key")
+    assert "server.key is missing" in run("miniredis gencert", "old")[2]
+    os.unlink("old/server.crt")
+    assert "has expired" in run("miniredis gencert", "old")[2] and not os.path.exists("old/server.crt")
+
+
 def test_the_benchmark_refuses_a_missing_folder_before_it_runs(run: Run) -> None:
     assert "--json: missing/a.json cannot be written" in run("miniredis benchmark", "--json", "missing/a.json")[2]
 

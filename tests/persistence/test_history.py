@@ -441,3 +441,12 @@ def test_an_older_copy_of_the_log_does_not_answer_for_the_times_that_it_has_repl
     restart(lambda: (shutil.rmtree(log), shutil.copytree(copy, log)))
     story.second()
     assert story.reachable() == [1, 2, 3, 6]
+
+
+def test_the_log_does_not_answer_for_the_time_after_redis_has_saved_in_its_folder(story: Story) -> None:
+    story.second()
+    assert story.server.persistence.stop(None)
+    story.now_s += 5
+    assert story.timeline().point_at(story.now_s) is not None
+    (story.folder / "dump.rdb").write_bytes(b"REDIS0012\xff" + bytes(8))
+    assert story.timeline().point_at(story.now_s) is None

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import argparse
 import os
+import shutil
 import signal
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from io import BufferedReader
 from typing import Final
 
@@ -108,9 +109,11 @@ def _back_up_folder(source: Argument, directives: Directives, readonly: bool, ta
     source.warn_of_port()
     folder, files = Folder(source.path), source.files(directives)
     if source.kind is Kind.LIVE:
-        with suppress(ConnectionError):  # the server has just stopped, and has saved
+        try:
             if ask_for_backup(folder, target):
                 return
+        except ConnectionError:  # the server has just stopped, and has saved; it may have written a part of the backup
+            shutil.rmtree(target)
         # A server that is out of reach, as in another container, has data only in memory if it has no log.
         if folder.is_served() and not files.is_log_current():
             if readonly:

@@ -63,6 +63,8 @@ def make_all(options: CertificateOptions) -> list[Path]:
         if not missing and (options.folder / "ca.crt").exists():
             return written
         raise ValueError(f"{options.folder} lacks ca.crt or ca.key, and a new authority would not fit its certificates")
+    if authority is not None and _missing(options.folder) and _has_expired(authority.certificate):
+        raise ValueError(f"{options.folder / 'ca.crt'} has expired, so it can sign nothing. Name another folder")
     if authority is None:
         authority = make_authority(options)
         written += write_pair(options.folder, "ca", authority.key, [authority.certificate], b"")
@@ -76,6 +78,10 @@ def make_all(options: CertificateOptions) -> list[Path]:
             key, certificate = make_certificate(authority, options, common, hosts, uses)
             written += write_pair(options.folder, name, key, [certificate], options.password)
     return written
+
+
+def _has_expired(certificate: x509.Certificate) -> bool:
+    return certificate.not_valid_after_utc < datetime.now(UTC)
 
 
 def _missing(folder: Path) -> list[str]:
@@ -104,6 +110,8 @@ def _lack_of(certificate: x509.Certificate, key: Path, is_client: bool, given: a
         hosts = list(certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
     clients = [each.value for each in certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
     lifetime = certificate.not_valid_after_utc - certificate.not_valid_before_utc
+    if not key.exists():
+        return f"{key.name} is missing"
     if not is_client and (missing := [host for host in given.host or [] if alternative_name(host) not in hosts]):
         return f"is not valid for {missing[0]}"
     if is_client and given.client is not None and given.client not in clients:

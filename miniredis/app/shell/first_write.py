@@ -24,7 +24,7 @@ from miniredis.embedded.rival_snapshot import reading_keywords
 from miniredis.resp.errors import ReplyError
 
 #: Commands that a read-only server accepts, but that would have no effect on a copy.
-ACTING: Final = re.compile(rb"(bg)?save |bgrewriteaof |config (set|rewrite)\b", re.IGNORECASE)
+ACTING: Final = re.compile(rb"(bg)?save |bgrewriteaof |replicaof |slaveof |config (set|rewrite)\b", re.IGNORECASE)
 #: Commands that have an effect only on a server that runs in the folder.
 FOR_A_SERVER: Final = (b"shutdown", b"publish", b"spublish")
 #: Commands that count as writes, each with its read-only twin.  With some arguments they only read.
@@ -140,7 +140,7 @@ class FirstWriteConnection(Connection):
         now = argument_of(self._argument.path, self._directives)
         replace(now, name=self._argument.name).demand_unused()
         files = now.files(self._directives)
-        if self._problem and (files.has_rival_snapshot() or files.newer_names(chosen=self._directives)):
+        if self._problem and (files.rival_snapshot() or files.newer_names(chosen=self._directives)):
             raise ArgumentError(self._problem)  # a write would choose between the two sets of data for good
         # A name with one dot, such as notes.local, may be a folder.
         if self._argument.is_ambiguous and self._argument.name.count(".") > 1:

@@ -154,7 +154,8 @@ class Shell:
             _print(b"Reading messages... (press Ctrl-C to quit)\n")
         try:
             for reply in self.connection.run(words):
-                self.has_failed |= isinstance(reply, ReplyError)
+                replies = reply if isinstance(reply, list) and words[0].lower() == b"exec" else [reply]
+                self.has_failed |= any(isinstance(each, ReplyError) for each in replies)
                 _print(formatted(reply, words, self.style))
         except ConnectionResetError:
             self.connection.close()

@@ -126,7 +126,9 @@ class Timeline:
             paths = filter(disk.is_file, [os.path.join(folder.path, name) for name in disk.list(folder.path)])
             logged_ns = disk.identity(self._manifest_path)[2]
             newer = [path for path in paths if disk.identity(path)[2] >= logged_ns and os.access(path, os.R_OK)]
-            return not any(is_written_without_log(disk.read_part(path, 0, AUX_BYTES)) for path in newer)
+            heads = [disk.read_part(path, 0, AUX_BYTES) for path in newer]
+            of_others = [head for head in heads if head.startswith((b"REDIS", b"VALKEY")) and b"log-state" not in head]
+            return not of_others and not any(map(is_written_without_log, heads))
         return False
 
     def spans(self) -> list[tuple[int, int]]:
