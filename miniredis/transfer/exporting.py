@@ -149,6 +149,8 @@ def _write_file(path: str, write: Callable[[IO[bytes]], object], mark: bytes) ->
             data: IO[bytes] = sys.stdout.buffer
             if path != "-":
                 data = stack.enter_context(open(path if is_stream else part, "wb" if is_stream else "xb"))
+                if not is_stream and os.path.exists(target):
+                    shutil.copymode(target, part)  # a private file stays private
             if compression := COMPRESSIONS.get(Path(path).suffix.lower()):
                 data = stack.enter_context(compression.open(data, "wb"))
             data.write(mark)

@@ -147,6 +147,9 @@ def test_an_export_writes_through_a_link_and_into_a_pipe(desk):
     (desk.folder / "link.csv").symlink_to("real.csv")
     text = desk.export("link.csv")
     assert (desk.folder / "link.csv").is_symlink() and b"ann" in text
+    (desk.folder / "real.csv").chmod(0o600)
+    assert desk.run(exporting, "link.csv", "--prefix", "shop:", "--force") == 0
+    assert (desk.folder / "real.csv").stat().st_mode & 0o777 == 0o600
     os.mkfifo(pipe := desk.folder / "pipe.csv")
     with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
         assert desk.run(exporting, "pipe.csv", "--prefix", "shop:", "--force") == 0

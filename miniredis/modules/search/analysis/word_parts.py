@@ -132,7 +132,8 @@ def parts_of(written: bytes, language: bytes) -> list[bytes]:
 
 def is_only_symbols(written: bytes) -> bool:
     """Whether a written word has a symbol such as an emoji, and no part."""
-    return not part_spans(written) and any(unicodedata.category(each) == "So" for each in _letters_of(written))
+    categories = (unicodedata.category(each) for each in _letters_of(written) if not each.isascii())
+    return not part_spans(written) and any(each in ("So", "Sm", "Sc") for each in categories)
 
 
 def without_accents(word: bytes) -> bytes:
