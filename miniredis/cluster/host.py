@@ -77,6 +77,7 @@ class EngineEnvironment(Environment):
         self._in_step_ms = -1
         #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
+        self.begun_ms = 0
         self._dropping: list[int] = []
         self._dropper = engine.scheduler.job("deleting the keys of lost slots")
         self.on_tick: list[Callable[[], None]] = []
@@ -228,7 +229,7 @@ class EngineEnvironment(Environment):
         """The data is loaded."""
         if self.view is not None and self.view.myself.primary is not None:
             self._replicate(self.view.myself.primary)
-        self.has_begun = True
+        self.has_begun, self.begun_ms = True, self.now_ms()
 
     def _replicate(self, node: ClusterNode) -> None:
         replication = self.engine.role.replication
@@ -257,6 +258,8 @@ class EngineEnvironment(Environment):
             self.follow(node)
         elif replication.is_link_up() and node.is_primary:
             self._adopt_shard_id(node.shard_id)
+        elif not self._was_synced and replication.has_synced():  # the link was up only between two ticks
+            self._was_synced, self._in_step_ms = True, replication.link_down_since_ms()
 
     def _adopt_shard_id(self, shard_id: bytes) -> None:
         """Give this node the shard ID of its primary.

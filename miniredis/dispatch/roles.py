@@ -140,6 +140,10 @@ class Replication:
         """Whether a primary's data is being loaded while clients still read the old data."""
         raise NotImplementedError
 
+    def has_synced(self) -> bool:
+        """Whether the link to the present primary has ever been up."""
+        raise NotImplementedError
+
     def link_down_since_ms(self) -> int:
         """Since when the link is down; -1 while it is up, 0 if it never was."""
         raise NotImplementedError

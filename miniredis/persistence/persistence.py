@@ -255,9 +255,8 @@ class Persistence:
     def _data_replaced(self, functions: list[bytes]) -> None:
         """Start a new log with its own base, or else save where Redis keeps the file of a full sync as its RDB file."""
         if self.log is None:
-            # A first file without data would keep nothing, and let a failover choose this replica after a crash.
-            is_of_use = self.engine.keyspace.total_keys() > 0 or functions or self.disk.exists(self.snapshots.path())
-            if is_of_use and self.snapshots.save_points():
+            # A file without data would keep nothing, and let a failover choose this replica after a crash.
+            if (self.engine.keyspace.total_keys() > 0 or functions) and self.snapshots.save_points():
                 self.snapshots.is_scheduled |= self.engine.config.text("repl-diskless-load") == b"disabled"
             return
         self._turn_off()

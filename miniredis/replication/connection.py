@@ -26,7 +26,7 @@ from miniredis.formats.aof import encode_command
 from miniredis.replication.handshake import Handshake, introduce
 from miniredis.replication.history import History
 from miniredis.replication.incoming import Incoming
-from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingConnection, Storage
+from miniredis.replication.interfaces import ConnectionUser, EndedConnection, Network, OutgoingConnection, Storage
 from miniredis.replication.problems import LOGIN_ERRORS, PRIMARY_LINK, remedy_for_link
 from miniredis.replication.retry_delay import Attempts, RetryDelay
 from miniredis.replication.stream import PrimaryStream
@@ -365,6 +365,9 @@ class PrimaryConnection(ConnectionUser):
         link.send(encode_command(argv))
 
     def link_lost(self, reason: str) -> None:
+        if self._link is not None and self.incoming is not None and self.incoming.payload.is_complete:
+            self._link = EndedConnection(self._link, reason)  # the snapshot is whole, and may be the last copy
+            return
         self._link = None
         self.engine.begin_turn()
         stream = self.stream

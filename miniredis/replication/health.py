@@ -44,9 +44,9 @@ class ReplicationHealth:
             yield Finding(kinds.REPLICATION_STOPPED, address, *link.stoppage)
         if link.sync_failure:
             yield Finding(kinds.FULL_SYNC, address, *link.sync_failure)
-        silent_ms = link.silent_ms(link.state_since_ms)
+        silent_ms, usual = link.silent_ms(link.state_since_ms), kinds.NO_DATA_REMEDY if link.lacks_data() else ""
         if link.state == LinkState.CONNECTING and silent_ms > HANDSHAKE_PATIENCE_MS:
-            yield Finding(kinds.PRIMARY_LINK, address, "The attempt to connect gets no answer")
+            yield Finding(kinds.PRIMARY_LINK, address, "The attempt to connect gets no answer", usual)
         elif link.state == LinkState.HANDSHAKE and silent_ms > HANDSHAKE_PATIENCE_MS:
             remedy = f"See whether that server hangs.  {kinds.TLS_REMEDY.format('tls-replication')}"
             yield Finding(kinds.PRIMARY_LINK, address, "The primary accepts the connection, but is silent", remedy)
@@ -55,7 +55,7 @@ class ReplicationHealth:
         ):
             yield Finding(kinds.PRIMARY_LINK, address, "The primary is silent", kinds.SILENCE_REMEDY)
         elif link.failure:
-            yield Finding(kinds.PRIMARY_LINK, address, *link.failure)
+            yield Finding(kinds.PRIMARY_LINK, address, link.failure[0], link.failure[1] or usual)
         if link.timeouts > 1 and config.int("repl-timeout") <= link.short_timeout_s:
             cause = "The link times out again and again: the primary is silent for longer than repl-timeout"
             remedy = "Set repl-timeout here well above repl-ping-replica-period of the primary."

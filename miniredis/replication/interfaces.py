@@ -55,6 +55,26 @@ class OutgoingConnection:
         """Pass to the user now what the operating system has received, also while the connection is paused."""
 
 
+class EndedConnection(OutgoingConnection):
+    """Stands in for a lost connection, until its user has processed what it has received."""
+
+    def __init__(self, lost: OutgoingConnection, reason: str) -> None:
+        self.peer, self.local = lost.peer, lost.local
+        self.reason = reason
+
+    def send(self, data: bytes) -> None:
+        pass
+
+    def close(self) -> None:
+        pass
+
+    def pause(self) -> None:
+        pass
+
+    def resume(self) -> None:
+        pass
+
+
 class Network:
     def connect(self, host: str, port: int, user: ConnectionUser, timeout_s: float) -> OutgoingConnection:
         """Start a connection; its user is notified later, never within this call."""

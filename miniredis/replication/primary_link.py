@@ -14,6 +14,7 @@ from miniredis.formats.newer_redis import precedes_newer_redis
 from miniredis.replication.connection import LinkState, PrimaryConnection
 from miniredis.replication.handshake import Outcome, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
+from miniredis.replication.interfaces import EndedConnection
 from miniredis.replication.problems import REPLICA_DIFFERS
 from miniredis.replication.retry_delay import FAILED_COMMAND_PAUSE_MS, UNREADABLE_PAUSE_MS
 from miniredis.replication.stream import PrimaryStream, StreamConnection
@@ -306,6 +307,8 @@ class PrimaryLink(PrimaryConnection):
         self._resume()
         if rest:
             self.link_received(rest)
+        if isinstance(self._link, EndedConnection):
+            self.link_lost(self._link.reason)
 
     # -- the stream
 

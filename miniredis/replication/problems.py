@@ -61,6 +61,11 @@ CHAIN_REMEDY: Final = (
     "That server runs: see INFO problems there.  Or follow the real primary with REPLICAOF.  If the two follow each "
     "other, send REPLICAOF NO ONE to the one that has the data."
 )
+NO_DATA_REMEDY: Final = (
+    "Start the primary if it still has its data, or check the network and its bind.  Do not promote this replica "
+    "while another has the data (replica_has_data:1), since it has none.  If the address is wrong, correct it with "
+    "REPLICAOF, or in a cluster the primary's cluster-announce-ip and cluster-announce-port."
+)
 SILENCE_REMEDY: Final = "See whether the primary hangs or has lost its own primary, and check the network."
 #: Words in the replies of a server that runs, and the remedy; the first that fits counts.
 REMEDIES: Final = (

@@ -145,9 +145,11 @@ def _awaits_information(sentinel: Sentinel, primary: Instance, now_ms: int) -> b
     Replicas are asked often only once the primary is down.  A single sentinel is elected in that moment.
     """
     period_ms = sentinel.timing["ping-period"]
+    since_ms = now_ms - 5 * period_ms
+    if primary.is_down:  # an offset from before its end lacks the last writes
+        since_ms = max(since_ms, min(primary.down_since_ms, primary.link.available_ms + period_ms))
     return now_ms - primary.failover_changed_ms <= 2 * period_ms and any(
-        each.is_connected and not each.is_down and now_ms - each.info_ms > 5 * period_ms
-        for each in primary.replicas.values()
+        each.is_connected and not each.is_down and each.info_ms < since_ms for each in primary.replicas.values()
     )
 
 

@@ -350,9 +350,10 @@ async def test_all_nodes_restart_at_other_addresses(site):
     await moved[0].run(f"CLUSTER MEET {moved[1].host} 6379")
 
 
+@pytest.mark.parametrize("old", ["old", ""])
 @pytest.mark.parametrize(("changed", "directive"), [(0, "masterauth"), (1, "requirepass")])
-async def test_the_links_of_queries_outlast_a_changed_password(site, changed, directive):
-    nodes = await site.start_cluster(0, 0, requirepass="old", masterauth="old")
+async def test_the_links_of_queries_outlast_a_changed_password(site, changed, directive, old):
+    nodes = await site.start_cluster(0, 0, requirepass=old, masterauth=old)
     await nodes[0].repeat(CREATE_INDEX)
     await nodes[1].run("HSET a t word")
     await nodes[0].repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
@@ -360,3 +361,18 @@ async def test_the_links_of_queries_outlast_a_changed_password(site, changed, di
     await nodes[changed].run(f"CONFIG SET {directive} new")
     nodes[1].step_s = 0.001  # the query takes several slices there, so its reply comes on the second line
     assert await nodes[0].run("FT.SEARCH i word NOCONTENT") == [1, b"a"]
+
+
+async def test_a_node_that_has_just_started_asks_a_shard_that_its_file_marks_as_failed(site):
+    node, other, _ = await site.start_cluster(0, 0, 0, appendonly="yes", cluster_require_full_coverage="no")
+    await node.repeat(CREATE_INDEX)
+    await other.run("HSET c t word")
+    await other.stop()
+    await node.repeat("CLUSTER NODES", "master,fail ", within_s=30)
+    await node.stop()
+    await other.boot()
+    await site.sleep(3)
+    del site.network.ports[other.host, 16379]  # the bus has no link yet
+    await node.boot()
+    reply = await node.reply("FT.SEARCH i word NOCONTENT", within_s=60)
+    assert reply == [1, b"c"] or isinstance(reply, Error), reply

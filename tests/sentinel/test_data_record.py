@@ -3,6 +3,7 @@
 import pytest
 
 from health.mistakes import start_pair
+from miniredis.cluster.cluster import Cluster
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.sentinel.information import read_information
 
@@ -362,3 +363,54 @@ async def test_a_single_sentinel_waits_for_the_information_of_the_better_replica
     better.stall(0.7)
     await site.until(lambda: "+selected-slave" in sentinel.log())
     await better.shows(10, role="master")
+
+
+async def test_a_single_sentinel_waits_for_an_offset_from_after_the_end_of_the_primary(site):
+    primary = await site.start()
+    replicas = [await site.start_replica(primary) for _ in range(2)]
+    behind, better = sorted(replicas, key=lambda each: each.info("server")["run_id"])
+    sentinel = await site.start_sentinel(primary)
+    await behind.run("CONFIG SET masterauth wrong", "CLIENT KILL TYPE master")
+    await primary.run("SET k v", "WAIT 1 0")
+    primary.kill()
+    await site.sleep(1.3)
+    better.stall(0.6)
+    await site.until(lambda: "+selected-slave" in sentinel.log())
+    await better.shows(10, role="master")
+
+
+async def test_a_snapshot_that_has_arrived_whole_is_loaded_although_the_primary_has_died(site):
+    primary = await site.start()
+    await primary.run(*[f"SET {number} v" for number in range(600)])
+    replica = await site.start(replicaof=f"{primary.host} 6379", key_load_delay=10_000)
+    await replica.shows(loading="1")
+    primary.kill()
+    await replica.repeat("DBSIZE", "600", within_s=20)
+    await replica.shows(replica_has_data="1", master_link_status="down")
+
+
+async def test_a_cluster_replica_whose_link_was_up_for_a_moment_stands_for_election(site):
+    old, _, _, new = await site.start_cluster(1, 0, 0, cluster_replica_validity_factor=10)
+    await old.run("SET b v", "WAIT 1 0")
+    await new.run("CLUSTER FAILOVER")
+    link = old.service.replication.replication
+    while not link.is_link_up():
+        await site.sleep(0.0001)
+    new.kill()
+    await old.shows(40, role="master")
+
+
+async def test_a_replica_without_data_is_not_told_to_promote_itself(site):
+    primary, replica = await start_pair(site)
+    primary.kill()
+    await replica.repeat("INFO problems", "REPLICAOF NO ONE", within_s=20)
+    await restart(replica)
+    await replica.repeat("INFO problems", "Do not promote this replica", within_s=20)
+
+
+async def test_a_manual_failover_works_before_the_primary_has_heard_of_the_new_role(site):
+    primary, _, _, replica = await site.start_cluster(1, 0, 0)
+    client, view = await replica.connect(), primary.engine.parts.find(Cluster).view
+    view.make_primary(view.find(await replica.run("CLUSTER MYID")))
+    await client.run("CLUSTER FAILOVER")
+    await replica.shows(4, role="master")

@@ -8,6 +8,7 @@ from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_STALE
 from miniredis.dispatch.postponing.pause import FOR_FAILOVER, FOR_SHUTDOWN
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication import primary_link
+from miniredis.replication.interfaces import EndedConnection
 from miniredis.replication.synchronous.terms import parse_reign
 
 #: A longer time between two turns is a stall, in which the server could mend nothing.
@@ -54,6 +55,8 @@ def mistakes_of_replication(machine):
         return ()
     replication = machine.service.replication.replication
     connection = replication.primary_link._link
+    if isinstance(connection, EndedConnection):
+        return mistakes_in(replication, not replication.primary_link._is_paused)
     return mistakes_in(replication, not connection or not connection.connected or connection.transport._is_reading)
 
 

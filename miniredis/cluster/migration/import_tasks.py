@@ -35,7 +35,8 @@ RETRY_S: Final = 1.0
 ARCHIVED: Final = 32
 IMPORT_FAILING: Final = ProblemKind(
     "slot_import_failing",
-    "It is tried again each second; CLUSTER MIGRATION CANCEL ALL ends it.",
+    "If this node has refused a key, as for lack of memory, CLUSTER MIGRATION STATUS ALL on the source names the "
+    "cause.  It is tried again each second; CLUSTER MIGRATION CANCEL ALL ends it.",
     grace_ms=3000,
     expiry_ms=15_000,
 )

@@ -14,6 +14,7 @@ from miniredis.cluster.protocol.messages import (
     Fail,
     Message,
     Ping,
+    PingKind,
     Publish,
     StartFailover,
     Update,
@@ -251,6 +252,8 @@ class Participant(Heartbeats):
         if is_forced:
             self._seek_election()
         elif primary is not None:
+            # The primary and the voters ignore a node that they do not know as a replica yet.
+            self.broadcast(self._ping(PingKind.PONG, None))
             self.send_to(primary, StartFailover(self.header()))
 
     def reset(self, is_hard: bool) -> None:

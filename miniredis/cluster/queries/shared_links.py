@@ -100,7 +100,8 @@ def _pass_on(result: Replies | Failure, done: Callable[[object], None]) -> None:
 
 
 def _without_passwords(access: Access) -> Access:
-    return access[0], access[1], [argv[:-1] if argv[0] == b"AUTH" else argv for argv in access[2]]
+    commands = [argv[:-1] if argv[0] == b"AUTH" else argv for argv in access[2]]
+    return access[0], access[1], [argv for argv in commands if argv != [b"AUTH"]]
 
 
 class SharedLink:
@@ -150,7 +151,7 @@ class SharedLink:
     def _answered(self, request: Deferred[object], command: bytes, reply: object) -> None:
         if not self._is_heard(reply):
             return
-        if not self._has_answered and self._probes.access[2]:  # the password may have changed by the first ticket
+        if not self._has_answered:  # the password may have changed by the first ticket
             self._replies.open([])
         self._has_answered = True
         if isinstance(reply, int):
