@@ -43,6 +43,8 @@ class Conversion:
 
     async def _order(self, *commands: str) -> None:
         for command in commands:
+            if command == "BGREWRITEAOF":  # no checker could prove that a spare server has refused it for a reason
+                await self.settle()
             await self.site.insist(self.machine, *command.split())
 
     async def mark(self) -> None:
