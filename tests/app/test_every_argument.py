@@ -626,3 +626,10 @@ def test_the_subcommand_of_a_sentinel_is_not_the_server_of_its_folder(tmp_path):
                 assert client.ping() and not argument_of(str(tmp_path)).user
         finally:
             process.kill()
+
+
+def test_the_console_advises_no_address_since_it_takes_none(run, start, tmp_path):
+    start("miniredis")[2].save()
+    for name in ("data", "typo"):
+        status, _, errors = run("console", tmp_path / name)
+        assert (status, "--web-port" in errors, "HOST:PORT" in errors) == (1, True, False)

@@ -71,6 +71,12 @@ def _join(options: argparse.Namespace) -> Handle:
     if options.path == places.MEMORY and argument.kind is Kind.NOTHING:
         name = places.MEMORY
     else:
+        # The other programs would advise the address of a server here, which this one does not take.
+        if argument.kind is Kind.NOTHING and not os.path.exists(argument.path):
+            raise ArgumentError(f"there is no folder {argument.name}; {NO_FOLDER}")
+        if argument.user and not readonly and not argument.files(directives).is_log_current():
+            cause = f"{argument.name} is in use by {argument.user} at {argument.address}"
+            raise ArgumentError(f"{cause}, whose latest writes may be in no file; {NO_FOLDER}")
         argument.demand_folder(NO_FOLDER)
         name = argument.path
         if readonly or argument.kind is Kind.FOREIGN:
