@@ -82,6 +82,10 @@ class MemoryReplication(Replication):
     def is_async_loading(self) -> bool:
         return False
 
+    def has_synced(self) -> bool:
+        """Tests let a link be up for a tick at least, so the cluster has seen it."""
+        return False
+
     def link_down_since_ms(self) -> int:
         return self.down_since
 

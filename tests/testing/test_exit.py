@@ -44,14 +44,15 @@ def test_commands_are_refused_and_the_server_can_be_stopped(program: str) -> Non
 
 
 IN_A_CHILD = """
-import warnings
+import sys, warnings
 warnings.simplefilter("ignore")
 server = MiniRedis("thread").start()
 client = server.client()
 if child := os.fork():
     os.waitpid(child, 0)
 else:
-    client.ping()  # a new connection of redis-py imports, which fails at the end
+    client.ping()
+    sys.kept = client  # so its connection outlives the owner; a new one would import, which fails by then
     owner = Owner(client.ping)
 """
 

@@ -99,7 +99,8 @@ def _pass_on(result: Replies | Failure, done: Callable[[object], None]) -> None:
     done(result.value if isinstance(result, Failure) else result[0])
 
 
-def _without_passwords(access: Access) -> Access:
+def _target_and_user(access: Access) -> Access:
+    """The access without its passwords."""
     commands = [argv[:-1] if argv[0] == b"AUTH" else argv for argv in access[2]]
     return access[0], access[1], [argv for argv in commands if argv != [b"AUTH"]]
 
@@ -247,7 +248,7 @@ class SharedLinks:
         if old is not None and not old.is_closed:
             if old.access == access:
                 return old
-            if old.is_open() and _without_passwords(old.access) == _without_passwords(access):
+            if old.is_open() and _target_and_user(old.access) == _target_and_user(access):
                 old.log_in_with(access)  # a link that works stays
                 return old
         link = self._links[node] = SharedLink(engine, access)
