@@ -16,10 +16,10 @@ from typing import Any, Final
 
 import redis
 import redis.asyncio
+from redis.asyncio import connection as async_connection
 
 # The base classes come from these modules: a test may have patched `redis.Connection`.
-from redis import connection
-from redis.asyncio import connection as async_connection
+from redis.connection import Connection, UnixDomainSocketConnection
 
 from miniredis.embedded import threads
 from miniredis.embedded.handles import Handle
@@ -49,7 +49,7 @@ OF_TCP: Final = ("socket_keepalive", "socket_keepalive_options", "socket_type")
 _connected: Final[dict[int, tuple[Any, Descriptor]]] = {}
 
 
-class TcpConnection(QuickSocketConnection, connection.Connection):
+class TcpConnection(QuickSocketConnection, Connection):
     pass
 
 
@@ -73,7 +73,7 @@ class AsyncUnixConnection(AsyncConnection, async_connection.UnixDomainSocketConn
     pass
 
 
-class UnixConnection(QuickSocketConnection, connection.UnixDomainSocketConnection):
+class UnixConnection(QuickSocketConnection, UnixDomainSocketConnection):
     """A connection on a Unix socket.  It has a host and a port because redis-py's cache of replies needs both."""
 
     host = "localhost"

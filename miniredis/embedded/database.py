@@ -35,6 +35,8 @@ if TYPE_CHECKING:
     import redis.asyncio
 
 MAX_LINGER_S: Final = 365 * 24 * 3600
+#: The classes of redis-py that tests also replace by a function or a fake.
+_BASE_CLASSES: Final = frozenset(["Redis", "Connection", "UnixDomainSocketConnection", "ConnectionPool", "Retry"])
 
 
 @cache
@@ -49,8 +51,12 @@ def _is_redis_py_replaced() -> bool:
     present = [(name, module) for name, module in sys.modules.copy().items() if name.partition(".")[0] == "redis"]
     if any(getattr(getattr(module, "__spec__", None), "name", None) != name for name, module in present):
         return True
-    kinds = {type(each) for name, module in present if name != "redis" for each in vars(module).copy().values()}
-    return any(kind.__module__ in ("unittest.mock", "mock.mock") for kind in kinds)
+    members = [each for name, module in present if name != "redis" for each in vars(module).copy().items()]
+    return any(
+        type(value).__module__ in ("unittest.mock", "mock.mock")
+        or (name in _BASE_CLASSES and not (isinstance(value, type) and value.__module__.startswith("redis.")))
+        for name, value in members
+    )
 
 
 if not _is_redis_py_replaced():

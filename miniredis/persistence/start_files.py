@@ -131,6 +131,8 @@ class StartFiles:
         config = self._config
         if self.is_preloaded or not config.flag("appendonly") or self.disk.exists(self.log_files.manifest_path()):
             return False
+        if self.disk.exists(self.log_files.folder() + ".old") and self.disk.exists(self.snapshots.path()):
+            return False  # this is the manual's way to restore a snapshot
         signs = Folder(config.string("dir"), self.disk).file(SYNCED_NOTE), self.log_files.folder() + HISTORY
         return any(map(self.disk.exists, signs))
 

@@ -101,6 +101,13 @@ with mock.patch("redis.retry.Retry"), mock.patch("redis.connection.Connection"),
     assert db.tcp_url
 store()
 """,
+    "after an open under a function in place of a class of redis-py": """
+import redis
+from unittest import mock
+with mock.patch("redis.client.Redis", lambda: None), miniredis.open("data") as db:
+    assert db.tcp_url
+store()
+""",
     "and closes under a mock of os.path.exists": """
 from unittest import mock
 for answer in (False, True):

@@ -156,6 +156,13 @@ def test_a_stop_without_new_writes_leaves_the_manifest_alone(written: Written) -
     assert written.file(".manifest").stat().st_ino == before.st_ino
 
 
+def test_a_log_that_was_renamed_for_a_restore_is_not_lost(tmp_path: Path) -> None:
+    for name in ("appendonlydir.history", "appendonlydir.old"):
+        (tmp_path / name).mkdir()
+    assert DiskServer(tmp_path).load().persistence.stop(True)
+    assert DiskServer(tmp_path, appendonly="yes").load().engine.problems.listed() == []
+
+
 def test_a_history_tells_of_a_lost_log(tmp_path: Path) -> None:
     (tmp_path / "appendonlydir.history").mkdir()
     server = DiskServer(tmp_path, appendonly="yes").load()
