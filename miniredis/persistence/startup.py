@@ -96,8 +96,8 @@ class Startup:
             loading.end_segments = self.checkpoints.segments.end_load
         for name in self.snapshots.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted snapshot left")
-        if self.engine.config.flag("appendonly") or any(file.is_log for file in files):
-            self.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
+        # Nothing expires during the load: a log assumes the complete data, and replicas would miss the deletion.
+        self.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
         self.loading = loading
         return loading
 
@@ -108,8 +108,7 @@ class Startup:
         assert loading is not None
         self.loading = None
         self.loaded = loading
-        if not engine.role.is_replica:
-            engine.keyspace.set_expire_policy(EXPIRE_DELETE)
+        engine.keyspace.set_expire_policy(EXPIRE_HIDE if engine.role.is_replica else EXPIRE_DELETE)
         engine.effects.clear()
         engine.storage.dirty_at_save = engine.effects.dirty
         for file in loading.files[:1]:

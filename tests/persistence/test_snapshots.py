@@ -555,3 +555,20 @@ def test_what_expires_while_the_server_is_stopped_gets_its_entry_in_the_stream_o
     assert client.run("KEYS *") == b"*1\r\n$10\r\n__events__\r\n"
     assert client.run("XLEN __events__") == b":3\r\n"
     assert b"books" in client.run("XRANGE __events__ - +")
+
+
+def test_nothing_expires_during_a_load_since_replicas_would_miss_the_deletion(server, tmp_path):
+    server.engine.role.replication = Position()
+    for command in ("SET key 1 EX 5", "HSET hash a 1 b 2", "HEXPIRE hash 5 FIELDS 1 a", "SAVE"):
+        server.client().run(command)
+    restarted = DiskServer(tmp_path)
+    restarted.advance(9)
+    statistics = restarted.engine.keyspace.statistics
+    loading = restarted.persistence.startup.plan_load()
+    while not loading.step():
+        pass
+    restarted.engine.active_expiry.run(lambda: True)
+    assert (statistics.expired, statistics.expired_fields) == (0, 0)
+    restarted.persistence.startup.finish_load()
+    restarted.engine.active_expiry.run(lambda: True)
+    assert (statistics.expired, statistics.expired_fields) == (1, 1)
