@@ -15,6 +15,7 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Final
 
+from miniredis.data_folder import names
 from miniredis.data_folder.folder import Directives, Folder
 from miniredis.data_folder.found_data import DataFiles
 from miniredis.data_folder.settings import DamagedSettings, read_settings
@@ -63,9 +64,13 @@ class Argument:
         """The same argument as a new folder.  Release 0.8 made one of a number on which no server listens."""
         return Argument(Kind.NOTHING, self.name, self.url, os.path.realpath(self.name))
 
-    def warn_of_port(self) -> None:
-        """Say on standard error that a number is taken for a folder, if a server listens on that port."""
-        if self.kind is not Kind.SERVER and re.fullmatch("[0-9]{1,5}", self.name):
+    def warn_of_surprises(self) -> None:
+        """Say on standard error that a folder has only a shard, or has the name of a port on which a server listens."""
+        if self.kind is Kind.SERVER:
+            return
+        if os.path.isfile(os.path.join(self.path, names.CLUSTER_NODES)):
+            print(f"{self.name} is the folder of a node of a cluster, and has only its own shard.", file=sys.stderr)
+        if re.fullmatch("[0-9]{1,5}", self.name):
             with suppress(OSError, OverflowError), socket.create_connection(("127.0.0.1", int(self.name)), 1):
                 print(f"{self.name} is taken for the folder. Write :{self.name} for that port.", file=sys.stderr)
 

@@ -76,8 +76,7 @@ class DataFiles:
         # A copy of the log has later file times too, but no later base.  A base of commands has no time.
         own_base_s = _base_s(self.manifest)
         copies = [path for path in logs if 0 < _base_s(path) < own_base_s or _is_continued(path, self.manifest)]
-        # The manual's way to restore a snapshot renames the folder of the log like this.
-        set_aside = os.path.dirname(self.manifest) + ".old"
+        set_aside = os.path.dirname(self.manifest) + names.REPLACED
         copies += [path for path in logs if path.startswith(set_aside) and self.would_load()]
         logs = [path for path in logs if path not in copies or _is_written(path)]
         # A server with a log writes a snapshot when it stops, so a snapshot counts only where there is no log.

@@ -22,6 +22,7 @@ LOG_FOLDER: Final = "appendonlydir"
 PREFIX: Final = "appendonly.aof"
 #: The settings that name files, and their defaults, which a backup and a restored folder have.
 FILE_NAMES: Final = {"dbfilename": SNAPSHOT, "appendfilename": PREFIX, "appenddirname": LOG_FOLDER}
+CLUSTER_NODES: Final = "nodes.conf"
 INDEX_SUFFIXES: Final = (".graphs", ".terms")
 
 MANIFEST: Final = ".manifest"
@@ -40,6 +41,8 @@ RESERVE: Final = ".reserve"
 #: Release 0.4 wrote this file, which only saved time.
 KEY_MAP: Final = ".keymap"
 HISTORY: Final = ".history"
+#: The manual's way to restore a snapshot adds this to the name of the log's folder.
+REPLACED: Final = ".old"
 UNREAD: Final = ".unread-"
 TEMPORARY: Final = ".tmp"
 GIT_ATTRIBUTES: Final = ".gitattributes"

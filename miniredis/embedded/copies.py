@@ -61,7 +61,7 @@ def copy_data(source: str, target: str, directives: Directives, may_refer: bool 
         if FileNames.of(_copy_settings(folder, target)) != FileNames.of(remembered):  # the old names may be gone
             raise OSError(errno.EBUSY, "its files have just got other names; open it again")
     has_log = any(exists(os.path.join(target, name)) for name in (log, prefix))
-    is_restored = exists(os.path.join(source, log + ".old"))  # as the manual says
+    is_restored = exists(os.path.join(source, log + names.REPLACED))
     if not (has_log or is_unlogged or is_restored) and exists(folder.file(SYNCED_NOTE)):
         warn_later(f"{os.path.join(source, log)} is gone, so only {snapshot} is read, which may be older")
     # With the log on, the server would copy the snapshot as its base.

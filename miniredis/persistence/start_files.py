@@ -38,7 +38,7 @@ from miniredis.config.config import Config
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import PRIVATE_FOLDER, SYNCED_NOTE, Folder
-from miniredis.data_folder.names import HISTORY
+from miniredis.data_folder.names import HISTORY, REPLACED
 from miniredis.data_folder.settings import (
     LIMITS,
     NEED_LOG,
@@ -131,8 +131,8 @@ class StartFiles:
         config = self._config
         if self.is_preloaded or not config.flag("appendonly") or self.disk.exists(self.log_files.manifest_path()):
             return False
-        if self.disk.exists(self.log_files.folder() + ".old") and self.disk.exists(self.snapshots.path()):
-            return False  # this is the manual's way to restore a snapshot
+        if self.disk.exists(self.log_files.folder() + REPLACED) and self.disk.exists(self.snapshots.path()):
+            return False
         signs = Folder(config.string("dir"), self.disk).file(SYNCED_NOTE), self.log_files.folder() + HISTORY
         return any(map(self.disk.exists, signs))
 

@@ -215,7 +215,7 @@ class Database:
 def connect(database: str, only_reads: bool = False) -> Iterator[Database]:
     """Connect to a server or a folder.  A folder is made or adopted, unless `only_reads`."""
     argument = argument_of(database)
-    argument.warn_of_port()
+    argument.warn_of_surprises()
     with ExitStack() as stack:
         settings, url = dict(SETTINGS), argument.url
         if url:

@@ -103,6 +103,16 @@ def test_the_folder_of_a_stopped_server_is_not_changed(tmp_path):
 
 
 @pytest.mark.slow
+def test_the_folder_of_a_cluster_node_is_said_to_be_one_shard(tmp_path, capsys):
+    (source := tmp_path / "data").mkdir()
+    with MiniRedis("thread", dir=str(source)) as server:
+        server.client().save()
+    for name, is_node in ("first", False), ("second", True):
+        assert backup.main([str(source), str(tmp_path / name)]) == 0
+        assert ("only its own shard" in capsys.readouterr().err) == is_node
+        (source / "nodes.conf").write_text("vars currentEpoch 0 lastVoteEpoch 0\n")
+
+
 def test_a_bare_port_is_a_server(tmp_path):
     with MiniRedis("thread", dir=str(tmp_path), repl_diskless_sync_delay=0) as server:
         assert backup.main([str(server.port), str(tmp_path / "copy")]) == 0

@@ -106,7 +106,7 @@ def _back_up_folder(source: Argument, directives: Directives, readonly: bool, ta
     """Back a folder up without starting a server in it, which an application would then have to join."""
     if source.kind is Kind.NOTHING:
         raise ValueError(f"{source.name} is no folder with a database: {source.absence()}")
-    source.warn_of_port()
+    source.warn_of_surprises()
     folder, files = Folder(source.path), source.files(directives)
     if source.kind is Kind.LIVE:
         try:

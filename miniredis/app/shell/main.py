@@ -107,7 +107,7 @@ def _connection(options: argparse.Namespace) -> Connection:
     """Raises `OpenError`, `OSError`, TypeError and ValueError."""
     directives = directives_of(dict(options.keywords))
     argument, database = argument_of(options.path, directives), options.database or 0
-    argument.warn_of_port()
+    argument.warn_of_surprises()
     if argument.kind is Kind.SERVER:
         place, is_for_folder = ServerPlace(argument.url), options.readonly or bool(directives)
         if not argument.is_ambiguous or place.listens():
