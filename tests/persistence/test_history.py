@@ -424,7 +424,8 @@ def test_expired_keys_are_counted_or_get_their_time_back(tmp_path: Path, capsys,
     assert all(4000 < int(reply.split(b":")[1]) <= 5000 for reply in left)
 
 
-def test_an_older_copy_of_the_log_does_not_answer_for_the_times_that_it_has_replaced(story: Story) -> None:
+@pytest.mark.parametrize("is_copied_live", [False, True])
+def test_an_older_copy_of_the_log_does_not_answer_for_the_times_that_it_has_replaced(story, is_copied_live):
     def restart(before_start) -> None:
         assert story.server.persistence.stop(None)
         before_start()
@@ -432,21 +433,28 @@ def test_an_older_copy_of_the_log_does_not_answer_for_the_times_that_it_has_repl
 
     log, copy = story.folder / "appendonlydir", story.root / "copy"
     story.second()
-    restart(lambda: shutil.copytree(log, copy))
+    if is_copied_live:
+        story.server.poll(0)
+        shutil.copytree(log, copy)
+    else:
+        restart(lambda: shutil.copytree(log, copy))
     story.second()
     story.second()
     story.rewrite()
     story.second()
     story.second()
     restart(lambda: (shutil.rmtree(log), shutil.copytree(copy, log)))
+    story.second("GET a")
+    story.second("GET a")
     story.second()
-    assert story.reachable() == [1, 2, 3, 6]
+    assert story.reachable() == [1, 2, 3, 6, 7, 8]
 
 
 def test_the_log_does_not_answer_for_the_time_after_redis_has_saved_in_its_folder(story: Story) -> None:
     story.second()
     assert story.server.persistence.stop(None)
     story.now_s += 5
+    (story.folder / ".env").write_text("REDIS_PASSWORD=secret")
     assert story.timeline().point_at(story.now_s) is not None
     (story.folder / "dump.rdb").write_bytes(b"REDIS0012\xff" + bytes(8))
     assert story.timeline().point_at(story.now_s) is None

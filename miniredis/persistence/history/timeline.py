@@ -95,7 +95,7 @@ class Timeline:
                     raise
                 self._rounds -= 1
         if end is not None and not self._has_commands and self._is_present():
-            self._add_stretch(now_s, end)
+            self._add_stretch(now_s, end, self._has_ended)
 
     def _read_all(self, archive: Archive) -> Point | None:
         # In the order in which a server moves files, so that none is missed.
@@ -126,9 +126,9 @@ class Timeline:
             paths = filter(disk.is_file, [os.path.join(folder.path, name) for name in disk.list(folder.path)])
             logged_ns = disk.identity(self._manifest_path)[2]
             newer = [path for path in paths if disk.identity(path)[2] >= logged_ns and os.access(path, os.R_OK)]
-            heads = [disk.read_part(path, 0, AUX_BYTES) for path in newer]
-            of_others = [head for head in heads if head.startswith((b"REDIS", b"VALKEY")) and b"log-state" not in head]
-            return not of_others and not any(map(is_written_without_log, heads))
+            heads = {path: disk.read_part(path, 0, AUX_BYTES) for path in newer}
+            is_of_others = any(path.endswith(".rdb") and b"log-state" not in head for path, head in heads.items())
+            return not is_of_others and not any(map(is_written_without_log, heads.values()))
         return False
 
     def spans(self) -> list[tuple[int, int]]:
@@ -241,15 +241,15 @@ class Timeline:
 
     def _take_mark(self, kind: bytes, time_s: int, point: Point) -> None:
         if kind != aof.MARK_BEGIN or not self._has_commands:
-            self._add_stretch(time_s, point)
+            self._add_stretch(time_s, point, self._has_ended or kind == aof.MARK_BEGIN)
             for flush in self._undated:
                 flush.time_s = self._mark_s
         self._mark_s, self._has_ended, self._has_commands, self._undated = time_s, kind == aof.MARK_END, False, []
 
-    def _add_stretch(self, last_s: int, point: Point) -> None:
+    def _add_stretch(self, last_s: int, point: Point, is_pause: bool) -> None:
         mark_s = self._mark_s
         if mark_s is None or mark_s >= last_s:
             return
-        # If other files know of a time after this stop, then these files are an older copy that was put back.
-        if not (self._has_ended and any(mark_s < each.first_s <= last_s for each in self.stretches)):
+        # If other files know of a time at which no server wrote these, then these are an older copy that was put back.
+        if not (is_pause and any(mark_s < each.first_s <= last_s for each in self.stretches)):
             self.stretches.append(Stretch(mark_s + 1, last_s, point))
