@@ -7,7 +7,7 @@ from collections import defaultdict
 
 import pytest
 
-from miniredis.replication.interfaces import ConnectionUser, OutgoingConnection
+from miniredis.replication.interfaces import ConnectionUser, EndedConnection, OutgoingConnection
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.testing.memory import MemoryClient
@@ -49,8 +49,10 @@ class CheckedNetwork(ServerNetwork):
         super().after_step()
         for node in self.nodes.values():
             if not node.is_paused:
-                link = node.replication.primary_link._link
-                tables = mistakes_in(node.replication, not (link and getattr(link, "connection", link).is_paused))
+                link, is_paused = node.replication.primary_link._link, node.replication.primary_link._is_paused
+                if not isinstance(link, EndedConnection):
+                    is_paused = link and getattr(link, "connection", link).is_paused
+                tables = mistakes_in(node.replication, not is_paused)
                 mistakes = self._ages[node].overdue(tables, self.clock.seconds())
                 assert not mistakes, f"{node.number} {mistakes}\n{node.story()}"
 

@@ -162,6 +162,30 @@ def test_loading_replica_serves_its_old_data_and_the_stream_waits(world, primary
     assert replica.call("MGET", "own", "key:1") == b"*2\r\n$-1\r\n$1\r\n2\r\n"
 
 
+@pytest.mark.parametrize("mode", ["disabled", "swapdb"])
+def test_no_promotion_drops_a_snapshot_that_has_arrived_whole(world, primary, snapshot, mode):
+    replica = world.add(7002, repl_diskless_load=mode, key_load_delay="10000").start()
+    replica.call("SET", "own", 1)
+    replica.follow(primary)
+    link = primary.asked()
+    link.write(FULL + sized(snapshot))
+    link.hang_up()
+    world.run(0.1)
+    assert b"loading" in replica.call("REPLICAOF", "NO", "ONE")
+    assert replica.replication.promote() != ""  # as after an election
+    world.run(0.3)
+    assert (replica.call("REPLICAOF", "NO", "ONE"), replica.call("DBSIZE")) == (OK, b":%d\r\n" % KEYS)
+
+
+def test_a_sync_without_keys_is_a_change_for_save_points(world):
+    primary, replica = world.add(7003).start(), world.add(7004).start()
+    replica.call("SET", "own", 1)
+    saved = replica.engine.effects.dirty
+    replica.follow(primary)
+    world.run_until(replica.is_in_step)
+    assert replica.engine.effects.dirty > saved
+
+
 def test_replica_that_a_broken_sync_has_emptied_is_promoted_with_a_new_log(primary, replica, link, snapshot):
     replica.call("CONFIG", "SET", "repl-diskless-load", "flush-before-load")
     link.hang_up()
