@@ -78,13 +78,21 @@ def test_nodes_form_a_cluster(count: int) -> None:
     assert form(joined) == [None]
 
 
-def test_an_interrupted_forming_is_finished(monkeypatch: pytest.MonkeyPatch) -> None:
-    joined = MemoryCluster()
+@pytest.mark.parametrize(
+    "stage",
+    [(0, b"ADDSLOTSRANGE"), (1, b"MEET"), (2, b"SET-CONFIG-EPOCH"), (4, b"MEET"), (3, b"REPLICATE"), (5, b"REPLICATE")],
+)
+def test_an_interrupted_forming_is_finished(monkeypatch: pytest.MonkeyPatch, stage: tuple[int, bytes]) -> None:
+    def ask_until_stage(forming: Forming, number: int, *words: bytes) -> Any:
+        assert (number, words[1]) != stage
+        return ask(forming, number, *words)
+
+    joined, ask = MemoryCluster(), Forming.ask
     for _ in range(6):
         joined.add()
     with monkeypatch.context() as patch:
-        patch.setattr(Forming, "_follow", lambda self: None)
-        form(joined)
+        patch.setattr(Forming, "ask", ask_until_stage)
+        assert form(joined)[0].check(AssertionError)
     assert form(joined, was_interrupted=True) == [None]
     assert sum(node.view.myself.is_replica for node in nodes_of(joined)) == 3
 
@@ -190,6 +198,8 @@ def test_each_node_has_a_process_and_a_folder(monkeypatch: pytest.MonkeyPatch, t
     assert reactor.signals == ["TERM"] * 4
     reactor.end(*reactor.spawned[:3])
     reactor.advance(11)
+    assert reactor.signals[4:] == [], "it may have waited for a replica until now"
+    reactor.advance(10)
     assert reactor.signals[4:] == ["KILL"]
     assert not stopped
     reactor.end(reactor.spawned[3])
@@ -203,11 +213,22 @@ def test_a_node_is_not_killed_while_it_saves_and_a_kill_is_a_failure(monkeypatch
     (snapshot := tmp_path / "8003" / f"temp-{reactor.spawned[3].pid}.rdb").touch()
     parent.stopService()
     reactor.end(*reactor.spawned[:3])
-    reactor.advance(11)
+    reactor.advance(21)
     assert (reactor.signals[4:], parent.has_failed) == ([], False)
     snapshot.unlink()
-    reactor.advance(10)
+    reactor.advance(20)
     assert (reactor.signals[4:], parent.has_failed) == (["KILL"], True) and "may be lost" in lines[-1]
+
+
+@pytest.mark.parametrize("status", [0, 1, -9])
+def test_a_node_that_ends_badly_during_the_stop_is_a_failure(monkeypatch, tmp_path, status):
+    parent, reactor = local(monkeypatch, tmp_path)
+    parent.startService()
+    parent.is_formed, lines = True, noted(parent, monkeypatch)
+    parent.stopService()
+    reactor.spawned[0].status = status
+    reactor.advance(POLL_S)
+    assert parent.has_failed == ("may be lost" in "".join(lines)) == (status != 0)
 
 
 def store_nodes(folder: Path, clusters: list[range]) -> None:

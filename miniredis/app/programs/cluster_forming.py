@@ -99,16 +99,14 @@ class Forming:
                 # A node with slots lists them after the word `connected`.
                 if known.count(b"\n") == 1 and known.endswith(b"connected\n"):
                     new.append(port)
-            if new == self.ports:
-                yield self._meet()
+            if new == self.ports or was_interrupted:
+                yield self._meet(new)
                 yield self._follow()
             elif count < len(self.ports):
                 raise FormingFailed(f"dir has a cluster of {count} already. Give that number, or an empty folder")
             elif new:
                 advice = "Give the first port of that cluster, put that node's folder back, or give an empty folder"
                 raise FormingFailed(f"dir has a cluster already, but none of its nodes on port {new[0]}. {advice}")
-            elif was_interrupted:
-                yield self._follow()
             for number in range(len(self.ports)):
                 yield self._until(number, b"INFO", b"cluster_state:ok", 1)
         finally:
@@ -119,19 +117,22 @@ class Forming:
             target.close()
 
     @inlineCallbacks
-    def _meet(self) -> Any:
+    def _meet(self, new: list[int]) -> Any:
+        """Give slots to the nodes on the `new` ports, which have none and know no other, and let all nodes meet."""
         primaries = count_primaries(len(self.ports))
         share = SLOTS / primaries
         bus_port = [b"%d" % self.access.bus_port] if self.access.bus_port else []
-        for number in range(len(self.ports)):
-            yield self.ask(number, b"CLUSTER", b"SET-CONFIG-EPOCH", b"%d" % (number + 1))
-            if number < primaries:
+        for number, port in enumerate(self.ports):
+            epoch = b"%d" % (number + 1)
+            if port in new and b"my_epoch:%b\r" % epoch not in (yield self.ask(number, b"CLUSTER", b"INFO")):
+                yield self.ask(number, b"CLUSTER", b"SET-CONFIG-EPOCH", epoch)
+            if port in new and number < primaries:
                 first, last = round(number * share), round((number + 1) * share) - 1
                 yield self.ask(number, b"CLUSTER", b"ADDSLOTSRANGE", b"%d" % first, b"%d" % last)
             if number > 0:
                 yield self.ask(number, b"CLUSTER", b"MEET", b"127.0.0.1", b"%d" % self.ports[0], *bus_port)
         for number in range(len(self.ports)):
-            yield self._until(number, b"NODES", b"master", len(self.ports))
+            yield self._until(number, b"NODES", b"\n", len(self.ports))
 
     @inlineCallbacks
     def _follow(self) -> Any:

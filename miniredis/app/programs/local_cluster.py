@@ -41,7 +41,8 @@ from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE
 from miniredis.modules.files import is_file_name
 
 FIRST_PORT: Final = 30001
-#: A node that is told to stop is killed after this time, unless it is writing a snapshot.
+#: A node that is told to stop is killed after this time, unless it is writing a snapshot.  A node whose folder is kept
+#: also gets `shutdown-timeout`, since it waits that long for its replicas before it saves.
 KILL_AFTER_S: Final = 10.0
 #: How often the parent looks whether a node has exited.
 POLL_S: Final = 0.05
@@ -51,7 +52,7 @@ LOG: Final = "log"
 LAST_LINES: Final = 10
 #: A node writes this file once it has its port.  Until then another server may answer there.
 PORT_FILE: Final = "port"
-#: This file is in the folder of the first node until the replicas of a new cluster have their primaries.
+#: This file is in the folder of the first node until a new cluster is complete.  It has the number of the nodes.
 FORMING_FILE: Final = "forming"
 RUN_NODE: Final = "from miniredis.app.main import run_node; run_node()"
 #: Directives that the nodes do not get; the lines of an `include` are part of the configuration already.
@@ -142,7 +143,7 @@ class NodeProcess:
         self.folder = folder
         self.on_end = on_end
         self.ended: Deferred[None] = Deferred()
-        self.is_gone = False
+        self.is_gone = self.is_killed = False
         self.process = operating_system.start_dependent([sys.executable, "-c", RUN_NODE, *words])
 
     def poll(self) -> None:
@@ -207,7 +208,7 @@ class LocalCluster(Service):
         for port in ports:
             self._start_node(port, os.path.join(folder, str(port)), text)
         if is_new:
-            self._forming_file().touch()
+            self._forming_file().write_text(str(len(ports)))
         self.log_line(f"Starting {len(self.nodes)} nodes in {folder}")
         self._poll_nodes()
         self._try_to_reach(START_TRIES)
@@ -285,7 +286,8 @@ class LocalCluster(Service):
 
     def _form(self, forming: Forming) -> None:
         if not self._stopping:
-            formed = forming.run(was_interrupted=self._forming_file().exists())
+            note = self._forming_file()
+            formed = forming.run(was_interrupted=note.exists() and note.read_text() == str(len(self.nodes)))
             formed.addCallbacks(self._formed, lambda failure: self._give_up(failure.getErrorMessage()))
 
     def _formed(self, _: None) -> None:
@@ -317,6 +319,9 @@ class LocalCluster(Service):
     def _node_ended(self, node: NodeProcess) -> None:
         """Log that a node has exited, with the end of its log, because a temporary folder is deleted soon."""
         if self._stopping or not self.running:
+            if node.process.poll() and self.is_formed and not self._temporary and not node.is_killed:
+                self.has_failed = True
+                self._show_end_of(node, "has not stopped in the regular way, so its latest writes may be lost")
             return
         self._show_end_of(node, "has ended")
         if not self.is_formed:
@@ -334,7 +339,8 @@ class LocalCluster(Service):
             operating_system.stop_dependent(node.process)
         killing = LoopingCall(self._kill)
         killing.clock = self.reactor
-        killing.start(KILL_AFTER_S, now=False).addErrback(partial(self._log.failure, "The nodes cannot be killed"))
+        patience_s = KILL_AFTER_S + (0 if self._temporary else self.config.int("shutdown-timeout"))
+        killing.start(patience_s, now=False).addErrback(partial(self._log.failure, "The nodes cannot be killed"))
 
         def done(result: object) -> None:
             if killing.running:
@@ -350,6 +356,7 @@ class LocalCluster(Service):
                 self.log_line(f"The node on port {node.port} is still saving")
                 continue
             node.process.kill()
+            node.is_killed = True
             if not self._temporary:
                 self.has_failed = True
                 self._show_end_of(node, "has not stopped, and is killed, so its latest writes may be lost")
