@@ -31,7 +31,8 @@ class Duties:
         if kind == "write" and b"{" in data and path == os.path.abspath(log.path):
             self._unwritten = log, log.path
         elif kind == "sync" and os.path.dirname(path) == os.path.dirname(os.path.abspath(log.path)):
-            self._machine.process.callLater(NOTICE_S, self._unsynced.append, (log, Path(path)))
+            with suppress(FileNotFoundError):  # a deleted file needs no sync, and a later one may get its name
+                self._machine.process.callLater(NOTICE_S, self._unsynced.append, (log, Path(path), os.stat(path)))
 
     def note_write(self, path: str) -> None:
         if self._unwritten is not None and path.endswith(os.path.basename(self._unwritten[1])):
@@ -48,7 +49,7 @@ class Duties:
         log, config = self._log(), self._engine.config
         if log is not None and self._unwritten == (log, log.path):
             return "its log cannot be written"
-        if any(each is log and _is_listed(path) for each, path in self._unsynced):
+        if any(each is log and _is_listed(path, status) for each, path, status in self._unsynced):
             return "a sync of its log has failed, and no rewrite has replaced that file"
         has_save_points = config.save_points() and not config.int("hot-memory") and not config.int("maxdisk")
         has_failed = not self._machine.service.persistence.persistence.snapshots.last_ok
@@ -58,8 +59,8 @@ class Duties:
         return "it has no replica" * is_alone
 
 
-def _is_listed(path: Path) -> bool:
+def _is_listed(path: Path, status: os.stat_result) -> bool:
     with suppress(FileNotFoundError):
         lines = [line for each in path.parent.glob("*.manifest") for line in each.read_text().splitlines()]
-        return any(path.name in line and " type i" in line for line in lines)
+        return os.path.samestat(path.stat(), status) and any(path.name in each and " type i" in each for each in lines)
     return False
