@@ -51,6 +51,11 @@ class DataFiles:
             if not os.path.basename(path).startswith("temp-") and not path.endswith(names.RDB_BASE)
         ]
 
+    def _newest_snapshot(self) -> str:
+        """Copies of the snapshot that a start would load do not count."""
+        others = [path for path in self.snapshots() if _head(path) != _head(self.snapshot)]
+        return max([self.snapshot, *others], key=lambda path: (_saved_s(path), _changed(path)))
+
     def _find(self, *pattern: str) -> list[str]:
         return sorted(filter(os.path.isfile, glob(os.path.join(escape(self._folder), *pattern))))
 
@@ -71,8 +76,6 @@ class DataFiles:
     def newer_names(self, chosen: Directives) -> dict[str, str]:
         """The directives for files that are newer than all that a start would load, unless `chosen` rules them out."""
         logs = [] if chosen.keys() & {"appendfilename", "appenddirname", "appendonly"} else self.manifests()
-        snapshots = [] if "dbfilename" in chosen else self.snapshots()
-        snapshots = [path for path in snapshots if _head(path) != _head(self.snapshot)]  # copies do not count
         # A copy of the log has later file times too, but no later base.  A base of commands has no time.
         own_base_s = _base_s(self.manifest)
         copies = [path for path in logs if 0 < _base_s(path) < own_base_s or _is_continued(path, self.manifest)]
@@ -87,7 +90,7 @@ class DataFiles:
         if is_newer and (own_log_time or not is_superseded):
             folder, name = os.path.split(newest_log.removesuffix(names.MANIFEST))
             return {"appenddirname": os.path.basename(folder), "appendfilename": name}
-        newest = max([self.snapshot, *snapshots], key=lambda path: (_saved_s(path), _changed(path)))
+        newest = self.snapshot if "dbfilename" in chosen else self._newest_snapshot()
         # Our snapshots say themselves if they continue the log.  Any other in a folder of `open` is a user's copy.
         continues_log = _aux(newest, b"log-state")[:12].find(b"after ") > 0 and _saved_s(newest) >= int(own_log_time)
         is_only_data = not own_log_time and not Folder(self._folder).was_opened()
@@ -102,10 +105,12 @@ class DataFiles:
         so they count only under another name.
         """
         written, path = max(_log_time(self.manifest), _changed(self.single_log)), self.snapshot
-        if not os.path.exists(path) and not Folder(self._folder).was_opened():
-            path = max(self.snapshots(), key=_saved_s, default=path)
+        if not Folder(self._folder).was_opened():
+            path = self._newest_snapshot()
         if _aux(path, b"log-state"):
-            is_later = path != self.snapshot and is_written_without_log(_head(path))
+            # A log that was turned on again has that snapshot as its base, or a later one.
+            is_in_log = _saved_s(path) < _base_s(self.manifest) or _head(path) in map(_head, _parts(self.manifest))
+            is_later = path != self.snapshot and is_written_without_log(_head(path)) and not is_in_log
         else:
             is_later = written < _changed(path) and int(written) <= _saved_s(path)
         return path if written and is_later and not self.is_log_on() else ""

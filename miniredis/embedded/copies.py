@@ -55,7 +55,7 @@ def copy_data(source: str, target: str, directives: Directives, may_refer: bool 
         operating_system.replace_file(os.path.join(target, names.SNAPSHOT), os.path.join(target, snapshot))
     else:
         with suppress(OSError):  # without the note, a gap in the log is only reported
-            if note := folder.read(SYNCED_NOTE):
+            if exists(os.path.join(source, log)) and (note := folder.read(SYNCED_NOTE)):
                 Folder(target).write(SYNCED_NOTE, note)
         take_moment(folder.disk, source, target, directives, may_refer)
         if FileNames.of(_copy_settings(folder, target)) != FileNames.of(remembered):  # the old names may be gone

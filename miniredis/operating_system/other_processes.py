@@ -25,7 +25,7 @@ _UNIX_LISTENS: Final = "00010000"
 _OWN_PROGRAMS: Final = ("miniredis-server", "miniredis")
 _SERVER_PROGRAMS: Final = ("redis-server", "valkey-server", *_OWN_PROGRAMS)
 _REDIS_THREAD: Final = "bio_close_file\n"
-_SENTINEL_WORDS: Final = frozenset(("[sentinel]", "--sentinel"))
+_KEYLESS_WORDS: Final = frozenset(("[sentinel]", "--sentinel", "--test"))
 
 
 class Listener(NamedTuple):
@@ -93,7 +93,7 @@ def _is_on_network(device: int) -> bool:
 def server_in(folder: str) -> Listener | None:
     """A Redis, Valkey or miniredis that listens and has `folder` as its current one, if this user may see it.
 
-    Redis and Valkey come first.  Sentinels store no keys, so they do not count.
+    Redis and Valkey come first.  Sentinels and servers for tests store no keys, so they do not count.
     """
     pids: list[str] = []
     found = []
@@ -104,7 +104,7 @@ def server_in(folder: str) -> Listener | None:
             if os.path.samestat(os.stat(f"/proc/{pid}/cwd"), wanted):
                 words = _read(f"/proc/{pid}/cmdline").replace("\0", " ").split()
                 is_subcommand = ("miniredis", "sentinel") in pairwise(map(os.path.basename, words))
-                program = "" if is_subcommand or _SENTINEL_WORDS.intersection(words) else _program_of(pid, words)
+                program = "" if is_subcommand or _KEYLESS_WORDS.intersection(words) else _program_of(pid, words)
                 if program and (addresses := _addresses_of(pid)):
                     found.append(Listener(int(pid), program, _named_address(addresses, words)))
     return min(found, key=Listener.is_ours, default=None)

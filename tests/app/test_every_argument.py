@@ -511,6 +511,15 @@ def test_a_folder_with_a_restored_snapshot_is_read_before_its_server_starts(run,
     assert run("shell", folder, "dbsize")[:2] == (0, f"{KEYS}\n")
 
 
+def test_a_restored_folder_with_a_limit_has_lost_no_log(tmp_path):
+    with miniredis.open(folder := tmp_path / "shop", hot_memory="10mb") as db:
+        db.client().set("a", 1)
+        db.client().save()
+    (folder / "appendonlydir").rename(folder / "appendonlydir.old")
+    with miniredis.open(folder, readonly=True) as db:
+        assert (db.client().dbsize(), "lost_log" in str(db.client().info("problems"))) == (1, False)
+
+
 def test_a_write_of_the_shell_does_not_hide_the_data_under_other_names(run, start, tmp_path):
     process, _, client = start("miniredis", "--dbfilename", "shop.rdb")
     client.set("orders", 41)
@@ -595,6 +604,33 @@ def test_a_look_at_a_folder_that_has_lost_its_log_says_so(run, tmp_path, caplog)
     assert "appendonlydir is gone" in run("backup", tmp_path / "data", tmp_path / "backup")[2] + caplog.text
 
 
+def test_a_folder_that_has_given_up_its_log_has_lost_none(run, tmp_path, caplog):
+    miniredis.open(folder := tmp_path / "data").close()
+    for value in range(2):
+        with miniredis.open(folder, appendonly=False) as db:
+            db.client().set("a", value)
+        shutil.rmtree(folder / "appendonlydir", ignore_errors=True)
+    status, _, errors = run("backup", folder, tmp_path / "backup")
+    assert (status, "is gone" in errors + caplog.text) == (0, False)
+
+
+def test_a_log_that_was_turned_on_again_is_newer_than_its_snapshot_of_another_name(run, start, tmp_path):
+    for value, options in enumerate([LOG, [], [*LOG, "--save", ""]]):
+        process, _, client = start("miniredis", "--dbfilename", "shop.rdb", *options)
+        client.set("a", value)
+        stop(process)
+    assert run("shell", tmp_path / "data", "get", "a")[:2] == (0, "2\n")
+
+
+def test_a_stale_log_and_its_snapshot_do_not_pass_for_a_newer_snapshot_of_another_name(run, start, tmp_path):
+    for value, options in enumerate([LOG, ["--dbfilename", "shop.rdb"]]):
+        process, _, client = start("redis8", *options)
+        client.set("a", value)
+        stop(process)
+    status, _, errors = run("backup", tmp_path / "data", tmp_path / "backup")
+    assert (status, "shop.rdb" in errors) == (1, True)
+
+
 def test_a_log_that_is_being_written_is_not_newer_than_itself(tmp_path, monkeypatch):
     with miniredis.open(tmp_path) as db:
         db.client().set("a", 1)
@@ -624,6 +660,15 @@ def test_the_subcommand_of_a_sentinel_is_not_the_server_of_its_folder(tmp_path):
             assert any(b"Ready to accept" in line for line in process.stdout)
             with redis.Redis("127.0.0.1", port) as client:
                 assert client.ping() and not argument_of(str(tmp_path)).user
+        finally:
+            process.kill()
+
+
+def test_a_server_for_tests_is_not_the_server_of_its_folder(tmp_path):
+    words = [sys.executable, "-P", "-m", "miniredis", "--test"]
+    with subprocess.Popen(**limited(words), env=ENVIRONMENT, cwd=tmp_path, stdout=subprocess.PIPE) as process:
+        try:
+            assert b"redis://" in process.stdout.readline() and not argument_of(str(tmp_path)).user
         finally:
             process.kill()
 

@@ -89,7 +89,12 @@ class PowerCuts:
 
     def repair(self) -> None:
         """Raises nothing: the load reports what is still wrong."""
-        config = self._persistence.engine.config
+        config, disk = self._persistence.engine.config, self._persistence.disk
+        if self._note is not None and not config.flag("appendonly"):
+            with suppress(OSError):
+                if not disk.exists(self._persistence.files.folder()):  # the note would tell of a lost log for ever
+                    disk.unlink(self._folder.file(SYNCED_NOTE))
+                    self._note = None
         if self._note is not None and config.flag("aof-load-truncated") and config.flag("aof-checksum"):
             with suppress(OSError, FormatError):
                 self._repair(self._note)
