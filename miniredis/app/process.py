@@ -57,6 +57,8 @@ CANNOT_SAVE: Final = ProblemKind(
     "folder_not_writable", "Choose another folder by --dir, or keep nothing on disk by --save '' --appendonly no."
 )
 LOG_FAILS: Final = ProblemKind("log_not_written", "Make room for the logfile, or let this user write it.")
+#: The log has these words after a signal that came too early.  The parent of a local cluster looks for them.
+TRY_AGAIN: Final = "Try again when the AOF is written."
 
 
 class ServerProcess(OrderedService):
@@ -417,7 +419,7 @@ class ServerProcess(OrderedService):
         needs_time = persistence.live.is_writing_first_base() and persistence.rewriter.last_ok
         is_forced = is_forced or (self._could_not_stop and not needs_time)
         if not self._save_for_stop(save, is_forced) and not is_forced:
-            advice = "Try again when the AOF is written." if needs_time else "Another signal ends it without saving."
+            advice = TRY_AGAIN if needs_time else "Another signal ends it without saving."
             self.server.log("warning", f"Errors trying to shut down the server, check the logs. {advice}")
             self._could_not_stop = not needs_time
             self._cancel_shutdown()

@@ -13,6 +13,7 @@ from twisted.internet.task import Clock
 from twisted.python.failure import Failure
 
 from config.building import config_of
+from miniredis.app.process import TRY_AGAIN
 from miniredis.app.programs.cluster_forming import Access, Forming, FormingFailed, count_primaries
 from miniredis.app.programs.local_cluster import POLL_S, LocalCluster, access_of, node_config
 from miniredis.app.programs.options import Start
@@ -229,6 +230,16 @@ def test_a_node_that_ends_badly_during_the_stop_is_a_failure(monkeypatch, tmp_pa
     reactor.spawned[0].status = status
     reactor.advance(POLL_S)
     assert parent.has_failed == ("may be lost" in "".join(lines)) == (status != 0)
+
+
+def test_a_node_that_refuses_to_stop_yet_is_told_again_once_for_each_refusal(monkeypatch, tmp_path):
+    parent, reactor = local(monkeypatch, tmp_path)
+    parent.startService()
+    parent.stopService()
+    for count in 1, 2:
+        (tmp_path / "8001" / "log").write_text(f"{count} Errors trying to shut down. {TRY_AGAIN}\n")
+        reactor.pump([1, 1, 1])
+        assert reactor.signals[4:] == ["TERM"] * count
 
 
 def store_nodes(folder: Path, clusters: list[range]) -> None:

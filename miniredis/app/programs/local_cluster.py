@@ -27,7 +27,7 @@ from twisted.python.failure import Failure
 from miniredis import operating_system
 from miniredis.app.configuration.password_files import read_password
 from miniredis.app.log import ServerLog
-from miniredis.app.process import open_log_file
+from miniredis.app.process import TRY_AGAIN, open_log_file
 from miniredis.app.programs.cluster_forming import ANSWER_S, Access, Forming, FormingFailed
 from miniredis.app.programs.options import Start, fatal, find_files
 from miniredis.app.users import user_lines
@@ -46,6 +46,7 @@ FIRST_PORT: Final = 30001
 KILL_AFTER_S: Final = 10.0
 #: How often the parent looks whether a node has exited.
 POLL_S: Final = 0.05
+REPEAT_S: Final = 0.5
 START_TRIES: Final = 600
 #: The log file of a node in its folder, and how many of its last lines are shown when the node exits.
 LOG: Final = "log"
@@ -144,6 +145,7 @@ class NodeProcess:
         self.on_end = on_end
         self.ended: Deferred[None] = Deferred()
         self.is_gone = self.is_killed = False
+        self._last_refusal = ""
         self.process = operating_system.start_dependent([sys.executable, "-c", RUN_NODE, *words])
 
     def poll(self) -> None:
@@ -151,6 +153,13 @@ class NodeProcess:
             self.is_gone = True
             self.on_end(self)
             self.ended.callback(None)
+
+    def repeat_stop(self) -> None:
+        """Tell the node to stop again after each refusal.  It refuses until its first log is whole."""
+        refusals = [line for line in self.last_words() if TRY_AGAIN in line]
+        if not self.is_gone and refusals and refusals[-1] != self._last_refusal:
+            self._last_refusal = refusals[-1]
+            operating_system.stop_dependent(self.process)
 
     def last_words(self) -> list[str]:
         """The last lines of its log; none if the node exited before it wrote one."""
@@ -337,6 +346,7 @@ class LocalCluster(Service):
         self._stopping = True
         for node in self.nodes:
             operating_system.stop_dependent(node.process)
+        self.reactor.callLater(REPEAT_S, self._repeat_stops)
         killing = LoopingCall(self._kill)
         killing.clock = self.reactor
         patience_s = KILL_AFTER_S + (0 if self._temporary else self.config.int("shutdown-timeout"))
@@ -349,6 +359,12 @@ class LocalCluster(Service):
                 shutil.rmtree(self._temporary, ignore_errors=True)
 
         return DeferredList([node.ended for node in self.nodes]).addCallback(done)
+
+    def _repeat_stops(self) -> None:
+        for node in self.nodes:
+            node.repeat_stop()
+        if not all(node.is_gone for node in self.nodes):
+            self.reactor.callLater(REPEAT_S, self._repeat_stops)
 
     def _kill(self) -> None:
         for node in [node for node in self.nodes if not node.is_gone]:
