@@ -181,7 +181,7 @@ class ClusterHealth:
         elif self.world.lacks_data():
             detail = "This replica has never had the data."
             remedy = f"Start the primary.  If its data is gone for good, send CLUSTER FAILOVER {order} to a replica "
-            remedy += "with replica_has_data:1, or to this replica if there is none."
+            remedy += "that has it, or to this replica if DBSIZE shows that the others are empty too."
         elif not has_majority:
             detail = "The other primaries are no majority, so they cannot elect one."
             remedy = "Start the missing primaries.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER here."

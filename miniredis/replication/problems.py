@@ -63,7 +63,7 @@ CHAIN_REMEDY: Final = (
 )
 NO_DATA_REMEDY: Final = (
     "Start the primary if it still has its data, or check the network and its bind.  Do not promote this replica "
-    "while another has the data (replica_has_data:1), since it has none.  If the address is wrong, correct it with "
+    "while another has that primary's data, which this one has never got.  If the address is wrong, correct it with "
     "REPLICAOF, or in a cluster the primary's cluster-announce-ip and cluster-announce-port."
 )
 SILENCE_REMEDY: Final = "See whether the primary hangs or has lost its own primary, and check the network."

@@ -87,7 +87,7 @@ async def test_a_replica_that_has_never_had_the_data_is_promoted_only_by_force(s
     await site.sleep(2)
     assert not replica.is_primary
     gone.kill()
-    await lists(replica, "cluster_failover_stuck", "never had the data", "CLUSTER FAILOVER FORCE")
+    await lists(replica, "cluster_failover_stuck", "never had the data", "CLUSTER FAILOVER FORCE", "DBSIZE")
     assert not replica.is_primary
     await replica.run("CLUSTER FAILOVER FORCE")
     await replica.shows(role="master")
