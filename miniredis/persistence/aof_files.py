@@ -510,6 +510,14 @@ class AofFiles:
 
         return manifest, work
 
+    def delete_unlisted(self, entry: ManifestEntry) -> None:
+        """Delete a file unless the manifest on disk lists it, as it may after a commit that has failed at its end."""
+        with suppress(OSError, FormatError):
+            path = self.manifest_path()
+            listed = parse_manifest(self.disk.read_file(path), verify=False).files() if self.disk.exists(path) else []
+            if all(each.name != entry.name for each in listed):
+                self.disk.unlink(self.path(entry.name))
+
     def sync_after_kill(self) -> None:
         """Sync what an interrupted rewrite may not have, before anything is deleted or promised because of it."""
         earlier = self.manifest.increments[-2:-1]

@@ -39,6 +39,12 @@ LOG_FILE: Final = ProblemKind(
     "append_only_file", "Writes are refused meanwhile. Make dir writable, and free room in it."
 )
 REWRITE: Final = ProblemKind("log_rewrite", "Make dir writable, and free room in it. BGREWRITEAOF tries again at once.")
+UNREAD_LOG: Final = ProblemKind(
+    "unread_log",
+    "Unless you want the data of the RDB file, stop the server, move that file and the new appendonlydir away, and "
+    "give the kept directory its name back.",
+    expiry_ms=24 * 3_600_000,
+)
 
 
 class LogState(Enum):
@@ -112,6 +118,9 @@ class LiveLog:
         self.files.note_known()
         if kept:
             self.engine.log("warning", f"Append only files that nobody has read are in {kept} now")
+        if kept and not links:  # otherwise another program has put them there, which has its own problem
+            cause = f"This server has started without reading the log that is now in {kept}, and may lack its writes"
+            self.engine.problems.enter(UNREAD_LOG, "", cause)
 
     def new_log(self) -> AofLog:
         engine = self.engine
@@ -179,8 +188,7 @@ class LiveLog:
         unsaved = self.unsaved_increment
         if unsaved is not None:
             self.unsaved_increment = None
-            with suppress(OSError):
-                self.disk.unlink(self.files.path(unsaved.name))
+            self.files.delete_unlisted(unsaved)
         self._trouble_changed()
 
     # -- the files

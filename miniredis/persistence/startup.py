@@ -19,7 +19,7 @@ from miniredis.formats.aof import HAS_DATA_FIELD
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
-from miniredis.persistence.live_log import LiveLog
+from miniredis.persistence.live_log import UNREAD_LOG, LiveLog
 from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of_tail, inaccessible
 from miniredis.persistence.rewriting import Rewriter
 from miniredis.persistence.set_aside import SetAside
@@ -34,12 +34,6 @@ SHORTENED_LOG: Final = ProblemKind(
 LOST_LOG: Final = ProblemKind(
     "lost_log",
     "Unless you have removed it on purpose, stop the server and put a copy of that directory in its place.",
-    expiry_ms=24 * 3_600_000,
-)
-UNREAD_LOG: Final = ProblemKind(
-    "unread_log",
-    "Unless you want the data of the RDB file, stop the server, move that file and the new appendonlydir away, and "
-    "give the kept directory its name back.",
     expiry_ms=24 * 3_600_000,
 )
 UNLISTED_WRITES: Final = ProblemKind(

@@ -191,6 +191,23 @@ def test_an_old_failure_refuses_no_write_while_the_first_base_waits_for_its_turn
     assert writer.received() == b"+OK\r\n"
 
 
+@pytest.mark.parametrize("then", ["BGREWRITEAOF", "CONFIG SET appendonly no"])
+def test_a_first_commit_that_fails_at_its_end_leaves_files_that_load(start, disk, tmp_path, then):
+    server = start(disk)
+    client = server.client()
+    client.run("SET a 1")
+    manifest = tmp_path / "appendonlydir" / "appendonly.aof.manifest"
+    disk.fails = lambda number, name: name == "sync folder" and manifest.exists() and ".base" in manifest.read_text()
+    client.run("CONFIG SET appendonly yes")
+    client.run("SET b 2")
+    server.wait_for_child()
+    assert not server.persistence.rewriter.last_ok
+    disk.fails = lambda number, name: name == "rename"
+    client.run(then)
+    server.wait_for_child()
+    assert start(appendonly="yes").client().run("GET a") == b"$1\r\n1\r\n"
+
+
 def test_with_always_writes_are_refused_while_the_first_base_fails(start, disk):
     server = stalled_first_base(start, "CONFIG SET", disk)
     writer = server.client()

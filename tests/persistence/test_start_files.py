@@ -99,6 +99,15 @@ def test_starts_that_forget_appendonly_and_write_nothing_do_not_hide_the_log(sta
     assert (keys(server), kept(tmp_path), server.engine.problems.listed()) == ([b"a", b"b"], [], [])
 
 
+@pytest.mark.parametrize("command", ["CONFIG SET appendonly yes", "BGREWRITEAOF"])
+def test_a_running_server_that_sets_an_unread_log_aside_lists_that(start: Start, command: str):
+    run(start, "a", True, **LOG)
+    run(start, "b", False, **LOG)
+    (server := start(save="3600 1")).client().run(command)
+    server.wait_for_child()
+    assert "unread_log" in server.client().run("INFO problems").decode()
+
+
 def test_preloaded_data_is_saved_although_nothing_was_written(start: Start, tmp_path: Path):
     run(start, "a", True, **LOG)
     (tmp_path / "monday.rdb").write_bytes((tmp_path / "dump.rdb").read_bytes())

@@ -310,7 +310,10 @@ class LogCheck:
             commands += _count_commands(report, report.good_up_to if is_cut else report.size, disk)
             if is_cut:
                 break
-        self._say(f"A repair keeps {keys} keys, and {commands} later commands that add, change or delete keys")
+        # A large value goes too if one of its pages is damaged, which only the repair finds out.
+        is_paged = any(each.name.endswith(SEGMENT_SUFFIX) and self._has_pages(each) for each in manifest.segments)
+        count = f"at most {keys}" if is_paged else keys
+        self._say(f"A repair keeps {count} keys, and {commands} later commands that add, change or delete keys")
 
     def _sound_text(self, entry: ManifestEntry) -> bytes:
         """The text of a segment after its repair."""

@@ -363,7 +363,7 @@ def test_a_damaged_file_of_swaps_is_written_anew(begin, tmp_path, place):
         path.write_bytes(data)
     with pytest.raises(LoadError, match="--fix --force .* keeps all keys"):
         begin("copy", **LIMIT)
-    assert check(path, "--fix")[0] == 1
+    assert check(path, "--fix")[0] == 1 and "A repair keeps at most" in check(path)[1]
     status, text = check(path, "--fix", "--force")
     assert (status, check(path)[0], "SWAPDB" not in text) == (0, 0, keeps_swaps)
     for options in (LIMIT, {"aof_checkpoints": "no"}):
