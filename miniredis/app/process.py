@@ -57,8 +57,9 @@ CANNOT_SAVE: Final = ProblemKind(
     "folder_not_writable", "Choose another folder by --dir, or keep nothing on disk by --save '' --appendonly no."
 )
 LOG_FAILS: Final = ProblemKind("log_not_written", "Make room for the logfile, or let this user write it.")
-#: The log has these words after a signal that came too early.  The parent of a local cluster looks for them.
+#: Words of the log about a stop by a signal.  The parent of a local cluster looks for them.
 TRY_AGAIN: Final = "Try again when the AOF is written."
+ENDS_UNSAVED: Final = "The server ends although it could not save."
 
 
 class ServerProcess(OrderedService):
@@ -74,6 +75,8 @@ class ServerProcess(OrderedService):
         #: Called at SIGHUP, to read files such as certificates again.
         self.on_reload: list[Callable[[], None]] = []
         self._stopping = False
+        #: A signal has made the server save, so a further one loses nothing.
+        self._has_saved = False
         self._is_saving = False
         self._was_signalled = False
         #: The last signal did not stop the server because its data could not be saved; the next one stops it without
@@ -364,7 +367,8 @@ class ServerProcess(OrderedService):
     def _signalled(self, number: int, frame: FrameType | None) -> None:
         """Pass the signal to the reactor and wake it: Python calls this between two instructions of any function."""
         if number in STOP_SIGNALS and self._stopping:
-            os._exit(1)
+            # A supervisor may signal a process both directly and through its parent.
+            os._exit(0 if self._has_saved and number == signal.SIGTERM else 1)
         if number == signal.SIGINT and self._is_saving:
             # The old RDB file stays.  What the log has acknowledged is written.
             with suppress(OSError):
@@ -418,12 +422,15 @@ class ServerProcess(OrderedService):
         # A first log that is being written is no failure: it needs only time, however many signals come.
         needs_time = persistence.live.is_writing_first_base() and persistence.rewriter.last_ok
         is_forced = is_forced or (self._could_not_stop and not needs_time)
-        if not self._save_for_stop(save, is_forced) and not is_forced:
+        self._has_saved = self._save_for_stop(save, is_forced)
+        if not self._has_saved and not is_forced:
             advice = TRY_AGAIN if needs_time else "Another signal ends it without saving."
             self.server.log("warning", f"Errors trying to shut down the server, check the logs. {advice}")
             self._could_not_stop = not needs_time
             self._cancel_shutdown()
             return
+        if not self._has_saved:
+            self.server.log("warning", ENDS_UNSAVED)
         self._end_commands()
         self.reactor.stop()
 

@@ -13,7 +13,7 @@ from twisted.internet.task import Clock
 from twisted.python.failure import Failure
 
 from config.building import config_of
-from miniredis.app.process import TRY_AGAIN
+from miniredis.app.process import ENDS_UNSAVED, TRY_AGAIN
 from miniredis.app.programs.cluster_forming import Access, Forming, FormingFailed, count_primaries
 from miniredis.app.programs.local_cluster import POLL_S, LocalCluster, access_of, node_config
 from miniredis.app.programs.options import Start
@@ -221,15 +221,16 @@ def test_a_node_is_not_killed_while_it_saves_and_a_kill_is_a_failure(monkeypatch
     assert (reactor.signals[4:], parent.has_failed) == (["KILL"], True) and "may be lost" in lines[-1]
 
 
-@pytest.mark.parametrize("status", [0, 1, -9])
-def test_a_node_that_ends_badly_during_the_stop_is_a_failure(monkeypatch, tmp_path, status):
+@pytest.mark.parametrize(("status", "said"), [(0, ""), (1, ""), (-9, ""), (0, ENDS_UNSAVED)])
+def test_a_node_that_ends_badly_during_the_stop_is_a_failure(monkeypatch, tmp_path, status, said):
     parent, reactor = local(monkeypatch, tmp_path)
     parent.startService()
     parent.is_formed, lines = True, noted(parent, monkeypatch)
     parent.stopService()
+    (tmp_path / "8000" / "log").write_text(said)
     reactor.spawned[0].status = status
     reactor.advance(POLL_S)
-    assert parent.has_failed == ("may be lost" in "".join(lines)) == (status != 0)
+    assert parent.has_failed == ("may be lost" in "".join(lines)) == (status != 0 or said != "")
 
 
 def test_a_node_that_refuses_to_stop_yet_is_told_again_once_for_each_refusal(monkeypatch, tmp_path):
@@ -237,7 +238,7 @@ def test_a_node_that_refuses_to_stop_yet_is_told_again_once_for_each_refusal(mon
     parent.startService()
     parent.stopService()
     for count in 1, 2:
-        (tmp_path / "8001" / "log").write_text(f"{count} Errors trying to shut down. {TRY_AGAIN}\n")
+        (tmp_path / "8001" / "log").write_text(count * (f"{TRY_AGAIN}\n" + 20 * "Connecting to MASTER\n"))
         reactor.pump([1, 1, 1])
         assert reactor.signals[4:] == ["TERM"] * count
 

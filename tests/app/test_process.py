@@ -301,7 +301,7 @@ def test_a_second_signal_stops_a_server_that_cannot_save(process, monkeypatch):
     assert process.reactor.stops == 0
     assert "Another signal ends it without saving." in log_of(process)
     process.handle_signal(signal.SIGINT)
-    assert process.reactor.stops == 1
+    assert process.reactor.stops == 1 and "ends although it could not save" in log_of(process)
 
 
 @pytest.mark.parametrize(("words", "warns"), [(["--save", "60 1"], True), (["--save", ""], False)])
@@ -428,6 +428,14 @@ def test_a_second_signal_before_the_reactor_runs_exits_immediately(process, monk
     assert ended == []
     process._signalled(signal.SIGINT, None)
     assert ended == [1]
+
+
+def test_sigterm_after_the_last_save_is_no_failure(process, monkeypatch):
+    ended: list[int] = []
+    monkeypatch.setattr(os, "_exit", ended.append)
+    process._signalled(signal.SIGINT, None)
+    process._signalled(signal.SIGTERM, None)
+    assert ended == [0]
 
 
 def test_shutdown_during_a_script_exits_immediately(process, monkeypatch):

@@ -27,7 +27,7 @@ from twisted.python.failure import Failure
 from miniredis import operating_system
 from miniredis.app.configuration.password_files import read_password
 from miniredis.app.log import ServerLog
-from miniredis.app.process import TRY_AGAIN, open_log_file
+from miniredis.app.process import ENDS_UNSAVED, TRY_AGAIN, open_log_file
 from miniredis.app.programs.cluster_forming import ANSWER_S, Access, Forming, FormingFailed
 from miniredis.app.programs.options import Start, fatal, find_files
 from miniredis.app.users import user_lines
@@ -145,7 +145,8 @@ class NodeProcess:
         self.on_end = on_end
         self.ended: Deferred[None] = Deferred()
         self.is_gone = self.is_killed = False
-        self._last_refusal = ""
+        #: The size of its log when it was last told to stop.
+        self._log_size = 0
         self.process = operating_system.start_dependent([sys.executable, "-c", RUN_NODE, *words])
 
     def poll(self) -> None:
@@ -154,12 +155,20 @@ class NodeProcess:
             self.on_end(self)
             self.ended.callback(None)
 
+    def stop(self) -> None:
+        with suppress(OSError):
+            self._log_size = os.path.getsize(os.path.join(self.folder, LOG))
+        operating_system.stop_dependent(self.process)
+
     def repeat_stop(self) -> None:
         """Tell the node to stop again after each refusal.  It refuses until its first log is whole."""
-        refusals = [line for line in self.last_words() if TRY_AGAIN in line]
-        if not self.is_gone and refusals and refusals[-1] != self._last_refusal:
-            self._last_refusal = refusals[-1]
-            operating_system.stop_dependent(self.process)
+        with suppress(OSError), open(os.path.join(self.folder, LOG), "rb") as file:
+            file.seek(self._log_size)
+            if not self.is_gone and TRY_AGAIN.encode() in file.read():
+                self.stop()
+
+    def has_ended_unsaved(self) -> bool:
+        return self.process.poll() != 0 or any(ENDS_UNSAVED in line for line in self.last_words())
 
     def last_words(self) -> list[str]:
         """The last lines of its log; none if the node exited before it wrote one."""
@@ -328,7 +337,7 @@ class LocalCluster(Service):
     def _node_ended(self, node: NodeProcess) -> None:
         """Log that a node has exited, with the end of its log, because a temporary folder is deleted soon."""
         if self._stopping or not self.running:
-            if node.process.poll() and self.is_formed and not self._temporary and not node.is_killed:
+            if self.is_formed and not self._temporary and not node.is_killed and node.has_ended_unsaved():
                 self.has_failed = True
                 self._show_end_of(node, "has not stopped in the regular way, so its latest writes may be lost")
             return
@@ -345,7 +354,7 @@ class LocalCluster(Service):
         self.running = 0
         self._stopping = True
         for node in self.nodes:
-            operating_system.stop_dependent(node.process)
+            node.stop()
         self.reactor.callLater(REPEAT_S, self._repeat_stops)
         killing = LoopingCall(self._kill)
         killing.clock = self.reactor
