@@ -195,6 +195,15 @@ def copy_permissions(path: str, descriptor: int) -> None:
         os.fchmod(descriptor, stat.S_IMODE(os.stat(path).st_mode))
 
 
+def copy_owner(path: str, descriptor: int) -> None:
+    """Give an open file the group and the owner of the file `path`, as far as this user may."""
+    if sys.platform != "win32":
+        status = os.stat(path)
+        with suppress(OSError):
+            os.fchown(descriptor, -1, status.st_gid)
+            os.fchown(descriptor, status.st_uid, -1)
+
+
 def sync_file(descriptor: int) -> None:
     """Wait until a file is on disk; Windows requires that it is open for writing.
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO, Any, Final
 
-from miniredis.operating_system import replace_file
+from miniredis.operating_system import copy_owner, replace_file
 from miniredis.transfer import database as databases
 from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.files import COMPRESSIONS, ending_of, is_other_ending, prefix_of
@@ -150,6 +150,7 @@ def _write_file(path: str, write: Callable[[IO[bytes]], object], mark: bytes) ->
             if path != "-":
                 data = stack.enter_context(open(path if is_stream else part, "wb" if is_stream else "xb"))
                 if not is_stream and os.path.exists(target):
+                    copy_owner(target, data.fileno())
                     shutil.copymode(target, part)  # a private file stays private
             if compression := COMPRESSIONS.get(Path(path).suffix.lower()):
                 data = stack.enter_context(compression.open(data, "wb"))

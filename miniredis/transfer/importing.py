@@ -431,15 +431,14 @@ class Import:
         own, stored = self._key_column, key_columns(database, self._prefix)
         others = set() if own in stored else stored
         is_guessed = own is not None and self._options.key is None
-        # A rank may equal the key by chance, so a column that the user has named yields only to one of IDs.
-        for column in sorted(others) if self._options.key is None else id_columns(others):
+        # A rank may equal the key by chance, so keys that the user has chosen yield only to a column of IDs.  Row
+        # numbers yield to any column if rows are missing, since the later rows have then moved.
+        is_chosen = not is_guessed and (own is not None or self._has_all_rows(database))
+        for column in id_columns(others) if is_chosen else sorted(others):
             numbers = map(str, count(1))
             for (_, records), ids in self._source.batches(Findings(), self._shaper.is_json, own):
                 for record, name in zip(records, ids if own else numbers, strict=False):
-                    other = other_id(record, column, name)
-                    # The user has said that no row has moved, so a rank may have.
-                    is_rank = own is None and not id_columns([column]) and self._is_row_number(other)
-                    if other and not is_rank:
+                    if other := other_id(record, column, name):
                         is_sure = own is None or bool(id_columns([column]))
                         choice = "" if is_sure else f" if they come from it, else --key {shlex.quote(str(own))}"
                         raise TransferError(
@@ -456,8 +455,10 @@ class Import:
                         f" {shlex.quote(own)}"
                     )
 
-    def _is_row_number(self, text: str | None) -> bool:
-        return text is not None and text.isdecimal() and len(text) < 20 and 1 <= int(text) <= self._source.count
+    def _has_all_rows(self, database: Database) -> bool:
+        """Whether the stored keys begin with that of the first row, and do not go on after that of the last."""
+        keys = [b"%b%d" % (self._prefix, number) for number in (1, self._source.count + 1)]
+        return [reply == 1 for reply in database.run_on_each(b"EXISTS", keys)] == [True, False]
 
     def _unique_id_column(self) -> str | None:
         """A column with a gap or a repetition is passed over, unless the keys would be taken for its values."""

@@ -19,8 +19,8 @@ from miniredis.transfer.report import shown
 
 Path = tuple[str, ...]
 _COMMA_IN_NUMBER: Final = re.compile(r"\d,\d")
-#: An amount such as 25,000, or a list as Python or PostgreSQL writes it.
-_NO_PLAIN_LIST: Final = re.compile(r"\d,\d{3}(?!\d)|^\s*[\[{]")
+#: An amount such as 25,000 or 0,75, or a list as Python or PostgreSQL writes it.
+_NO_PLAIN_LIST: Final = re.compile(r"\d,\d{3}(?!\d)|(?<!\w)\d+,\d|^\s*[\[{]")
 
 
 def stored_documents(database: Database | None, keys: list[bytes]) -> list[Record]:
@@ -68,7 +68,8 @@ class Patcher:
                 typed = _like(old, value, cell, splits)
                 if typed is not value and not (field and field.flaw(_nested(path, typed), is_json=True)):
                     value = typed
-            if isinstance(value, list) and name not in self._fixed and not _is_json(cell):
+            is_decided = self._fixed.get(name) is Type.NUMBER or (field is not None and field.type == "VECTOR")
+            if isinstance(value, list) and not is_decided and not _is_json(cell):
                 _refuse_doubtful_commas(name, cell, value)
             if (value is not None or member in holder) and not _put(patch, path, value):
                 patch[name] = value
@@ -97,6 +98,8 @@ def _is_json(cell: str) -> bool:
 def _refuse_doubtful_commas(name: str, cell: str, elements: list[object]) -> None:
     """Raise `ValueError` if the cell can be read as other elements than these."""
     has_numbers = any(isinstance(each, Number) for each in elements)
+    if all(isinstance(each, Number) for each in elements) and cell.count(".") > 1:
+        return  # one number cannot have two decimal points
     if has_numbers and _COMMA_IN_NUMBER.search(cell):
         remedy = f"write several as [38, 40] and one as [42.5], or give --type {shlex.quote(f'{name}=number')}"
         raise ValueError(f"a comma in the list {shown(name)} may be part of a number; {remedy}")

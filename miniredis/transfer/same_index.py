@@ -23,7 +23,8 @@ _TYPES: Final = {"NUMERIC": Type.NUMBER, "TEXT": Type.TEXT, "TAG": Type.TAG, "GE
 
 def _typed(word: str) -> str:
     """A word as redis-cli and `miniredis shell` read it."""
-    return shlex.quote(word) if word.replace("\t", " ").isprintable() else quote(word.encode()).decode()
+    is_plain = word.replace("\t", " ").isprintable() and "'" not in word
+    return shlex.quote(word) if is_plain else quote(word.encode()).decode()
 
 
 class Needs(NamedTuple):

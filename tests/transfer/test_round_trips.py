@@ -147,9 +147,11 @@ def test_an_export_writes_through_a_link_and_into_a_pipe(desk):
     (desk.folder / "link.csv").symlink_to("real.csv")
     text = desk.export("link.csv")
     assert (desk.folder / "link.csv").is_symlink() and b"ann" in text
-    (desk.folder / "real.csv").chmod(0o600)
+    (real := desk.folder / "real.csv").chmod(0o600)
+    owner = (65534, 65534) if os.getuid() == 0 else (os.getuid(), max(os.getgid(), *os.getgroups(), 0))
+    os.chown(real, *owner)
     assert desk.run(exporting, "link.csv", "--prefix", "shop:", "--force") == 0
-    assert (desk.folder / "real.csv").stat().st_mode & 0o777 == 0o600
+    assert (real.stat().st_mode & 0o777, real.stat().st_uid, real.stat().st_gid) == (0o600, *owner)
     os.mkfifo(pipe := desk.folder / "pipe.csv")
     with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
         assert desk.run(exporting, "pipe.csv", "--prefix", "shop:", "--force") == 0

@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 
+from miniredis.resp.quoting import split_arguments
 from miniredis.transfer import importing
 
 PRODUCTS = "productID,name,price\n2,Tea,19\n3,Syrup,10\n5,Gumbo,21\n"
@@ -92,18 +93,39 @@ def test_a_cell_that_may_be_one_number_or_two_changes_no_list(desk, index):
 
 
 @pytest.mark.parametrize(
-    ("stored", "cell"), [("[42]", "42,5"), ("[42]", "1,299.00"), ('["a"]', "$25,000 or more"), ('["a"]', "['b', 'c']")]
+    ("stored", "cell"),
+    [
+        *(("[42]", "42,5"), ("[42]", "1,299.00"), ('["1 l"]', "0,75 l")),
+        *(('["a"]', "$25,000 or more"), ('["a"]', "['b', 'c']")),
+    ],
 )
-def test_a_doubtful_comma_changes_no_list_whatever_the_other_cells_are(desk, stored, cell):
+@pytest.mark.parametrize("options", [[], ["--type", "l=tag"]], ids=str)
+def test_a_doubtful_comma_changes_no_list_whatever_the_other_cells_are(desk, stored, cell, options):
     desk.load(f'{{"id": 1, "l": {stored}}}\n{{"id": 2, "l": {stored}}}', "--index", name="shop.jsonl")
-    assert desk.load(f"id;l\n1;{stored}\n2;{cell}\n", "--update") == 1 and "a comma in the list" in desk.output
+    assert desk.load(f"id;l\n1;{stored}\n2;{cell}\n", "--update", *options) == 1
+    assert "a comma in the list" in desk.output
     assert desk.documents()["shop:2"]["l"] == json.loads(stored)
 
 
-def test_row_keys_update_a_rank_that_was_in_the_order_of_the_rows(desk):
+@pytest.mark.parametrize(("cell", "size"), [("0.1,0.2", 2), ("1,0,0,0,0,0,0,0.5", 8)])
+def test_commas_separate_the_numbers_of_a_vector(desk, cell, size):
+    desk.load(json.dumps({"id": 1, "embedding": [0.5] * size}), "--index", name="shop.jsonl")
+    assert desk.load(f"id;embedding\n1;{cell}\n", "--update") == 0
+    assert desk.documents()["shop:1"]["embedding"] == json.loads(f"[{cell}]")
+
+
+@pytest.mark.parametrize("rank", ["2", "DNF", "7"])
+def test_row_keys_update_a_rank_that_was_in_the_order_of_the_rows(desk, rank):
     desk.load("team,rank\nAjax,1\nPSV,2\nAZ,3\n")
-    assert desk.load("team,rank\nAjax,2\nPSV,1\nAZ,3\n", "--update", "--row-keys") == 0
-    assert desk.hashes()["shop:1"] == {"team": "Ajax", "rank": "2"}
+    assert desk.load(f"team,rank\nAjax,{rank}\nPSV,1\nAZ,3\n", "--update", "--row-keys") == 0
+    assert desk.hashes()["shop:1"] == {"team": "Ajax", "rank": rank}
+
+
+def test_the_printed_index_may_have_an_apostrophe(desk):
+    desk.client.execute_command("FT.CREATE", "shop", "PREFIX", 1, "shop:", "FILTER", "@a=='b'", "SCHEMA", "a", "TAG")
+    desk.client.hset("shop:1", "a", "b")
+    desk.export("shop.csv")
+    assert b"@a=='b'" in split_arguments(re.search("FT.CREATE .*", desk.output)[0].encode())
 
 
 @pytest.mark.parametrize("start", ["1\u00a000", "1\u201900", "00"])
