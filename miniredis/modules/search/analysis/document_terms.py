@@ -98,7 +98,7 @@ class DocumentTerms:
         parts.position = self.position + 1
         self.length_of_parts += self._length_of(reading.words, field)
         if not reading.is_whole:
-            parts._add([word for word in reading.words if word not in known], field, distance=0)
+            parts._add([word for word in reading.words + reading.symbols if word not in known], field, distance=0)
         occurrence = parts.position * FIELD_PLACES + field.text_number
         has_stems = not field.no_stem and self._stemmer.segmenter is None
         for word, bare in reading.accented:

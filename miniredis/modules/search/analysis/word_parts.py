@@ -31,6 +31,8 @@ _ZERO_WIDTH_SPACE: Final = "\u200b"
 #: The canonical combining classes of marks that belong to the spelling: vowel signs, nuktas, the voicing of kana and
 #: viramas.  The others are accents, or the optional points of Hebrew and Arabic.
 _SPELLING_CLASSES: Final = frozenset([0, *range(2, 10), *range(37, 200)])
+#: Unassigned characters count too, since new emoji reach users before they reach Python.
+_SYMBOL_CATEGORIES: Final = ("So", "Sm", "Sc", "Cn")
 #: Letters such as "o with stroke" have no decomposition, so only their names tell the plain letter.
 _latin_name: Final = re.compile(r"LATIN SMALL (?:LETTER|LIGATURE) (?:DOTLESS )?([A-Z]|AE|OE)(?: WITH .*)?")
 #: A word of the tokenizer, with its escaped separators.
@@ -130,10 +132,14 @@ def parts_of(written: bytes, language: bytes) -> list[bytes]:
     return found
 
 
-def is_only_symbols(written: bytes) -> bool:
-    """Whether a written word has a symbol such as an emoji, and no part."""
-    categories = (unicodedata.category(each) for each in _letters_of(written) if not each.isascii())
-    return not part_spans(written) and any(each in ("So", "Sm", "Sc") for each in categories)
+def _symbols_of(written: bytes) -> list[bytes]:
+    """The lines of a written word that have a symbol such as an emoji, and no part.  Each is a word of its own."""
+    found: list[bytes] = []
+    for line in [] if written.isascii() else written.splitlines():
+        categories = (unicodedata.category(each) for each in _letters_of(line) if not each.isascii())
+        if any(each in _SYMBOL_CATEGORIES for each in categories) and not part_spans(line):
+            found += segmented_words(line, None)
+    return found
 
 
 def without_accents(word: bytes) -> bytes:
@@ -195,6 +201,7 @@ class Reading:
         #: The words with accents, each with its form without them.
         self.accented = [(word, bare) for word in self.words if (bare := without_accents(word)) != word]
         self.is_whole = self.words == whole
+        self.symbols: list[bytes] = [] if self.is_whole else _symbols_of(written)
 
 
 def _ends_only_words(parts: list[bytes], words: list[bytes]) -> bool:

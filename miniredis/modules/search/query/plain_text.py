@@ -13,7 +13,6 @@ from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import STEM_MARK, SYNONYM_MARK, segmented_words, stemmer_for
 from miniredis.modules.search.analysis.word_parts import (
     has_parts,
-    is_only_symbols,
     reading_of,
     without_accents,
     written_words,
@@ -120,10 +119,10 @@ class PlainAnalysis:
                 found.append(self._in_lower_case(written))
                 continue
             reading = reading_of(written, stemmer)
-            found += reading.words
+            found += reading.words + reading.symbols
             # A line of Chinese may end within a word.
-            if not reading.is_whole and (stemmer.segmenter is not None or is_only_symbols(written)):
-                known = set(reading.words)
+            if not reading.is_whole and stemmer.segmenter is not None:
+                known = set(reading.words + reading.symbols)
                 found += [word for word in reading.whole if word not in known]
         return found
 

@@ -408,6 +408,8 @@ def test_letters_that_meet_by_chance_are_no_abbreviation(options: str, document:
 def test_an_emoji_alone_finds_itself() -> None:
     assert list(scores(indexed("SCHEMA t TEXT", "good 🍕", "good \u2014"), "🍕 \u2014")) == ["0"]
     assert list(scores(indexed("SCHEMA t TEXT", "to \u221e", "good"), "\u221e")) == ["0"]
+    for text, query in ("to \u221e\r\nProof", "\u221e"), ("a \u2705", "b\n\u2705"), ("a \U0001faff", "\U0001faff"):
+        assert list(scores(indexed("SCHEMA t TEXT", text, "good"), query)) == ["0"]
 
 
 @pytest.mark.parametrize(
