@@ -36,7 +36,7 @@ from miniredis.data_folder.format_record import (
     read_record,
 )
 from miniredis.data_folder.names import FILE_NAMES
-from miniredis.operating_system import LockMode, sharing
+from miniredis.operating_system import LockMode, sharing, unpatched
 from miniredis.operating_system.other_processes import Listener, server_in
 
 PRIVATE_FOLDER: Final = ".miniredis"
@@ -214,8 +214,8 @@ class Folder:
             self.disk.unlink(self.file(name))
 
     def _has(self, name: str) -> bool:
-        """Whether a file exists.  Tests of applications often patch `os.path.exists` while they close a database."""
-        return os.access(self.file(name), os.F_OK)
+        """Whether a file exists.  Tests of applications often close a database while `os` is patched."""
+        return unpatched.os.access(self.file(name), os.F_OK)
 
     def kept_keywords(self) -> Directives:
         """The directives of the previous server, if it ended while the database was open."""

@@ -46,7 +46,8 @@ def report_save(folder: Folder) -> None:
     """Raise `OSError` if the last server could not save.  Otherwise log the warnings that it has left."""
     if failure := failed_save(folder):
         raise OSError(failure)
-    if not os.access(folder.private, os.F_OK) and unpatched.os.access(folder.private, os.F_OK):
+    is_seen = os.access(folder.private, os.F_OK) or os.path.isdir(folder.private)  # a test may patch one of these
+    if not is_seen and unpatched.os.access(folder.private, os.F_OK):
         raise OSError(f"the last save of {folder.path} cannot be awaited while the file system is mocked")
     with suppress(OSError):
         for warning in filter(None, map(folder.read, (SET_ASIDE_NOTE, SLOW_CLOSE_NOTE))):

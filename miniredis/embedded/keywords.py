@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from binascii import crc_hqx
 from collections.abc import Mapping
 from typing import Final
 
@@ -15,14 +16,19 @@ REFUSED: Final = {
     "cluster-local": "miniredis-cluster starts local clusters",
 }
 
-#: An entry among the keywords that are kept for the next server.  It lists the names of the keywords with passwords,
-#: whose values are not stored.  It is not a directive, so a server of an older version refuses to start instead of
-#: running without the passwords.
+#: An entry among the keywords that are kept for the next server.  Its first line has the names of the keywords with
+#: passwords, whose values are not stored, and its second their `check_digits`.  It is not a directive, so a server of
+#: an older version refuses to start instead of running without the passwords.
 WITHHELD: Final = "withheld"
 #: The name under which `snapshot=False` is passed on and kept.  It is handled like a directive, but is not one.
 NO_SNAPSHOT: Final = "no-snapshot"
 #: The keywords of `open` that are not directives.
 OWN_KEYWORDS: Final = ("path", "readonly", "linger", "snapshot", "override")
+
+
+def check_digits(lines: list[list[str]]) -> str:
+    """Sixteen bits of a keyword with passwords: enough to notice a mistake, and too few to tell the password."""
+    return f"{crc_hqx(ascii(lines).encode(), 0):04x}"
 
 
 def opens_port(directives: Directives) -> bool:

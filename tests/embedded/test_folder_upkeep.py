@@ -10,11 +10,13 @@ import threading
 import time
 from contextlib import suppress
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 import miniredis
 from embedded.processes import eventually, kill_server, server_pid
+from miniredis.app.folder_server import succession
 from miniredis.app.folder_server.succession import may_start
 from miniredis.app.shell.main import main as shell
 from miniredis.data_folder.folder import Folder
@@ -131,7 +133,21 @@ def test_a_newcomer_leaves_the_restart_to_those_who_know_the_passwords(tmp_path:
     folder.create()
     folder.keep_keywords({"withheld": [["requirepass"]]})
     assert [may_start(folder, knows_secrets) for knows_secrets in (False, True)] == [False, True]
-    assert [may_start(folder, knows_secrets=False, given=[name]) for name in ("hz", "requirepass")] == [False, True]
+    given = [{"hz": [["1"]]}, {"requirepass": [["right"]]}, {"requirepass": [["wrong"]]}]
+    assert [may_start(folder, knows_secrets=False, given=each) for each in given] == [False, True, True]
+    with miniredis.open(tmp_path / "data", requirepass="right"):
+        folder = Folder(str(tmp_path / "data"))
+        assert [may_start(folder, knows_secrets=False, given=each) for each in given] == [False, True, False]
+
+
+def test_a_newcomer_without_the_passwords_is_told_that_they_are_missing(tmp_path, monkeypatch):
+    folder = Folder(str(tmp_path))
+    folder.create()
+    folder.keep_keywords({"withheld": [["requirepass"]]})
+    monkeypatch.setattr(succession, "FIRST_CHOICE_ATTEMPTS", 1)
+    monkeypatch.setattr(Folder, "has_users", lambda folder: True)
+    with pytest.raises(OSError, match="give the same passwords"):
+        succession.succeed(folder, Mock(outside=None, older_password=None, knows_secrets=False, directives={}))
 
 
 @pytest.mark.parametrize(

@@ -108,12 +108,15 @@ with mock.patch("redis.client.Redis", lambda: None), miniredis.open("data") as d
     assert db.tcp_url
 store()
 """,
-    "and closes under a mock of os.path.exists": """
+    "and closes under a mock of os.path.exists or os.access": """
 from unittest import mock
 for answer in (False, True):
     db = miniredis.open("data")
     db.client().set("stored", 1)
     with mock.patch("os.path.exists", return_value=answer):
+        db.close()
+    db = miniredis.open("data")
+    with mock.patch("os.access", return_value=answer):
         db.close()
 """,
     "with a password, after a kill that only a child without a thread has outlived": """

@@ -28,7 +28,7 @@ from miniredis.data_folder.settings import (
     settings_text,
 )
 from miniredis.embedded.channel import ALREADY_OPEN, Launch
-from miniredis.embedded.keywords import NO_SNAPSHOT, OWN_KEYWORDS, WITHHELD
+from miniredis.embedded.keywords import NO_SNAPSHOT, OWN_KEYWORDS, WITHHELD, check_digits
 from miniredis.embedded.tcp_port import LOOPBACK, SECRET_BYTES
 
 #: Where these differ from a server's defaults.
@@ -79,7 +79,7 @@ class Settings:
         come from settings.json, because the previous server may have been killed after it had replaced only that file.
         """
         kept = self.folder.kept_keywords()
-        withheld = {name for names in kept.pop(WITHHELD, []) for name in names}
+        withheld = set(kept.pop(WITHHELD, [[]])[0])
         unaccepted = set(launch.unaccepted) - withheld
         keywords = {name: lines for name, lines in launch.directives.items() if name not in unaccepted} | kept
         lasting = self.remembered | FileNames.of(kept | self.remembered).directives()
@@ -164,7 +164,7 @@ class Settings:
             if lasting != self.remembered or misleads_older_releases(self.folder, lasting):
                 self.remember(lasting)
         if secrets:
-            kept[WITHHELD] = [list(secrets)]
+            kept[WITHHELD] = [list(secrets), [check_digits(lines) for lines in secrets.values()]]
         with suppress(OSError):
             self.folder.keep_keywords(kept)
         with suppress(OSError):

@@ -9,19 +9,22 @@ from __future__ import annotations
 import os
 import socket
 import time
-from collections.abc import Collection
 from contextlib import suppress
 from typing import Final
 
-from miniredis.data_folder.folder import SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, Folder
+from miniredis.data_folder.folder import SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, Directives, Folder
 from miniredis.embedded import control
 from miniredis.embedded.channel import LOCKED, Launch
-from miniredis.embedded.keywords import WITHHELD
+from miniredis.embedded.keywords import WITHHELD, check_digits
 from miniredis.embedded.sockets import Sockets
 
 #: For so many attempts, a new user with passwords leaves the start to those who know the right ones.  These may never
 #: come: a forked child is a user, but may have no thread.
 FIRST_CHOICE_ATTEMPTS: Final = 1000
+NEEDS_PASSWORDS: Final = (
+    "it is open with passwords, and its server has ended; give the same passwords, "
+    "or send a command in a process that has it open"
+)
 
 
 def succeed(folder: Folder, launch: Launch) -> Launch | None:
@@ -44,10 +47,11 @@ def succeed(folder: Folder, launch: Launch) -> Launch | None:
     return launch._replace(sockets=[each.detach() for each in listening])
 
 
-def may_start(folder: Folder, knows_secrets: bool, given: Collection[str] = ()) -> bool:
+def may_start(folder: Folder, knows_secrets: bool, given: Directives | None = None) -> bool:
     """After a server with passwords, only a process that knows them starts the next, or one that has `given` each."""
-    withheld = [name for names in folder.kept_keywords().get(WITHHELD, []) for name in names]
-    return knows_secrets or all(name in given for name in withheld)
+    names, *checks = folder.kept_keywords().get(WITHHELD, [[]])
+    found = [check_digits(given[name]) for name in names if given and name in given]
+    return knows_secrets or (len(found) == len(names) and checks in ([], [found]))  # release 0.8 writes no checks
 
 
 def _await_turn(folder: Folder, sockets: Sockets | None, launch: Launch) -> bool:
@@ -56,9 +60,11 @@ def _await_turn(folder: Folder, sockets: Sockets | None, launch: Launch) -> bool
         if not folder.has_users():  # the process that started this one was killed
             return False
         if (lock := folder.lock_server()) is not None:
-            if may_start(folder, launch.knows_secrets, launch.directives if attempt >= FIRST_CHOICE_ATTEMPTS else ()):
+            if may_start(folder, launch.knows_secrets, launch.directives if attempt >= FIRST_CHOICE_ATTEMPTS else {}):
                 return True
             os.close(lock)
+            if attempt >= 2 * FIRST_CHOICE_ATTEMPTS:
+                raise OSError(NEEDS_PASSWORDS)
         with suppress(ConnectionError, FileNotFoundError):
             control.connect(folder, sockets)[0].close()
             return False
