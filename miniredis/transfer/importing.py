@@ -703,11 +703,12 @@ class Import:
 
     def _note_single_values(self, records: list[Record]) -> None:
         """An index that reads the elements of a member neither finds nor refuses a single value there."""
+        other_way = ", or use --update, which makes lists of them" if isinstance(self._source, TableSource) else ""
         for name in [str(each.place[0]) for each in self._existing if each.place[1:] == (None,)]:
             if any(isinstance(record.get(name), str | Number) for record in records):
                 self._notes.add(
                     f"The index reads {shown(name)} as a list, so it does not find its single values.  Write them as"
-                    ' ["a", "b"], or use --update, which makes lists of them.'
+                    f' ["a", "b"]{other_way}.'
                 )
 
     def _patching(self, table: TableSource, ids: list[str]) -> Callable[[int, Record], Record]:

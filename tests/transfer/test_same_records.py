@@ -160,7 +160,10 @@ def test_the_printed_index_can_be_created_if_a_field_is_named_like_an_option(des
 def test_an_import_says_that_the_index_misses_single_values(desk):
     desk.load(LISTS, "--index", name="shop.jsonl")
     assert desk.load('id,tags\n1,"Portland, OR"\n', "--replace") == 0 and "reads 'tags' as a list" in desk.output
+    assert "use --update" in desk.output
     assert desk.documents()["shop:1"]["tags"] == "Portland, OR"
+    assert desk.load('{"id": 1, "tags": "one"}', "--replace", name="shop.jsonl") == 0
+    assert "reads 'tags' as a list" in desk.output and "use --update" not in desk.output
 
 
 @pytest.mark.parametrize(
