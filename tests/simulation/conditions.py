@@ -26,6 +26,8 @@ class Condition(NamedTuple):
     indexes: tuple = ()
     #: Whether its checkpoints fail, or its disk is full.
     has_disk_error: bool = False
+    #: Whether it is receiving or loading a snapshot of its primary.
+    is_syncing: bool = False
 
 
 class Conditions:
@@ -52,6 +54,7 @@ class Conditions:
                 self._number_of(engine.replying.log_buffer),
                 self._indexes_of(engine.parts.find(Catalog)),
                 bool(engine.memory_limit.refusals and engine.memory_limit.refusals.disk_error()),
+                machine.service.replication.replication.primary_link.is_loading(),
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))

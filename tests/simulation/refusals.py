@@ -73,6 +73,11 @@ def _backup_was_disturbed(case: Case) -> bool:
     return case.in_shard(*OUTAGES) or case.site.flushed_s >= case.site.audited_s
 
 
+@proves(rb"is loading newer data", is_first=True)
+def _replica_was_in_a_full_sync(case: Case) -> bool:
+    return case.was(lambda each: each.is_syncing)
+
+
 @proves(rb"^INPROG")
 def _sentinels_were_failing_over(case: Case) -> bool:
     return case.machine.has_logged("+try-failover", case.site.audited_s) and case.in_shard(*OUTAGES)
