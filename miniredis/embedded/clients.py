@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import inspect
+import re
 from contextlib import suppress
 from functools import cache
 from typing import Any, Final
@@ -184,19 +185,23 @@ def _settings(membership: Membership) -> dict[str, Any]:
     return {**settings, "host": LOOPBACK, "port": membership.welcome.port, "socket_keepalive": False}
 
 
+def is_server_missing(problem: redis.ConnectionError) -> bool:
+    """The other errors are refusals of a running server or of the pool: a wrong password, too many connections."""
+    if isinstance(cause := problem.__context__, OSError):
+        return cause.errno not in REFUSED_OPTION
+    # Under uvloop the context is an earlier error of redis-py, so only the text has the system's number.
+    if failed := re.match(r"Error (\d+) connecting to ", str(problem)):
+        return int(failed[1]) not in REFUSED_OPTION
+    return str(problem).startswith("Connection closed by server")
+
+
 def _raise_if_lasting(handle: Handle, problem: redis.ConnectionError, failures: int) -> None:
     """Raise the connection error, unless the server is missing and another server is expected."""
     membership = handle.membership
     if membership.state is State.CLOSED:
         raise redis.ConnectionError(f"the database {membership.folder.path} is closed") from problem
-    # The other errors are refusals of a running server or of the pool: a wrong password, too many connections.
-    cause = problem.__context__
-    if isinstance(cause, OSError):
-        is_missing = cause.errno not in REFUSED_OPTION
-    else:
-        is_missing = str(problem).startswith("Connection closed by server")
     # A destructor that runs within a step would wait for the server that this step is starting.
-    if not is_missing or failures == MAX_ATTEMPTS or threads.is_within_step():
+    if not is_server_missing(problem) or failures == MAX_ATTEMPTS or threads.is_within_step():
         raise problem
     handle.revive()
     if (failure := membership.failure) is not None:

@@ -28,6 +28,7 @@ from embedded.processes import (
     start_program,
 )
 from miniredis.data_folder.folder import Folder
+from miniredis.embedded.clients import is_server_missing
 from miniredis.embedded.membership import State
 from miniredis.embedded.sockets import Sockets
 from miniredis.operating_system import LockMode
@@ -303,3 +304,11 @@ def test_an_ordinary_server_and_open_exclude_each_other_and_share_the_data(tmp_p
         client.set("key", "from the server")
     with miniredis.open(tmp_path) as db:
         assert db.client().get("key") == b"from the server"
+
+
+def test_a_refused_connection_tells_of_a_missing_server_also_without_its_context():
+    """Under uvloop, the context of the error is not the OSError."""
+    with pytest.raises(redis.ConnectionError) as refused:
+        redis.UnixDomainSocketConnection("no-such.sock").connect()
+    refused.value.__context__ = redis.ConnectionError("Connection lost")
+    assert is_server_missing(refused.value) and not is_server_missing(redis.ConnectionError("Too many connections"))
