@@ -105,7 +105,7 @@ class DataFiles:
         so they count only under another name.
         """
         written, path = max(_log_time(self.manifest), _changed(self.single_log)), self.snapshot
-        if not Folder(self._folder).was_opened():
+        if not os.path.exists(path) and not Folder(self._folder).was_opened():
             path = self._newest_snapshot()
         if _aux(path, b"log-state"):
             # A log that was turned on again has that snapshot as its base, or a later one.
@@ -114,6 +114,15 @@ class DataFiles:
         else:
             is_later = written < _changed(path) and int(written) <= _saved_s(path)
         return path if written and is_later and not self.is_log_on() else ""
+
+    def other_snapshot(self) -> str:
+        """The path of a snapshot under another name that is newer than all that a start would load; else empty.
+
+        It may be that of a second server in the folder, or of the same one with another `dbfilename`.
+        """
+        path = self._newest_snapshot()
+        is_later = path != self.snapshot and _changed(path) > self.last_change_s() and os.path.exists(self.snapshot)
+        return path if is_later and not Folder(self._folder).was_opened() else ""
 
     def is_snapshot_outdated(self) -> bool:
         """Whether there is a snapshot of Redis, and a log that has all its data."""

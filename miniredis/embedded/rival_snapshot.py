@@ -29,6 +29,9 @@ def reading_keywords(argument: Argument, directives: Directives, may_be_old: boo
     """
     argument.demand_current(directives, may_be_old)
     files = argument.files(directives)
+    if "dbfilename" not in directives and (other := os.path.basename(files.other_snapshot())):
+        advice = f"If you mean it, give shell or backup --with dbfilename {other}"
+        print(f"{other} is newer, but is not read. {advice}", file=sys.stderr)
     if "appendonly" in directives:
         return directives
     rival, log = files.rival_snapshot(), os.path.relpath(files.log(), argument.path).split(os.sep)[0]

@@ -622,13 +622,15 @@ def test_a_log_that_was_turned_on_again_is_newer_than_its_snapshot_of_another_na
     assert run("shell", tmp_path / "data", "get", "a")[:2] == (0, "2\n")
 
 
-def test_a_stale_log_and_its_snapshot_do_not_pass_for_a_newer_snapshot_of_another_name(run, start, tmp_path):
+def test_a_newer_snapshot_of_another_name_is_named_but_may_be_that_of_a_second_server(run, start, tmp_path):
     for value, options in enumerate([LOG, ["--dbfilename", "shop.rdb"]]):
         process, _, client = start("redis8", *options)
         client.set("a", value)
         stop(process)
     status, _, errors = run("backup", tmp_path / "data", tmp_path / "backup")
-    assert (status, "shop.rdb" in errors) == (1, True)
+    assert (status, "--with dbfilename shop.rdb" in errors) == (0, True)
+    status, output, errors = run("shell", "--with", "dbfilename", "dump.rdb", tmp_path / "data", "get", "a")
+    assert (status, output, "shop.rdb" in errors) == (0, "0\n", False)
 
 
 def test_a_log_that_is_being_written_is_not_newer_than_itself(tmp_path, monkeypatch):
