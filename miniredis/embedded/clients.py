@@ -17,16 +17,13 @@ from typing import Any, Final
 
 import redis
 import redis.asyncio
-from redis.asyncio import connection as async_connection
-
-# The base classes come from these modules: a test may have patched `redis.Connection`.
-from redis.connection import Connection, UnixDomainSocketConnection
 
 from miniredis.embedded import threads
 from miniredis.embedded.handles import Handle
 from miniredis.embedded.membership import Membership, State
 from miniredis.embedded.tcp_port import LOOPBACK
 from miniredis.operating_system.descriptors import Descriptor
+from miniredis.redis_py import classes
 from miniredis.redis_py.client import QuickRedis
 from miniredis.redis_py.connections import QuickAsyncConnection, QuickSocketConnection
 from miniredis.redis_py.pools import QuickAsyncPool, QuickPool
@@ -50,7 +47,7 @@ OF_TCP: Final = ("socket_keepalive", "socket_keepalive_options", "socket_type")
 _connected: Final[dict[int, tuple[Any, Descriptor]]] = {}
 
 
-class TcpConnection(QuickSocketConnection, Connection):
+class TcpConnection(QuickSocketConnection, classes.Connection):
     pass
 
 
@@ -66,15 +63,15 @@ class AsyncConnection(QuickAsyncConnection):
             return await super().can_read_destructive() is not False  # type: ignore[misc]
 
 
-class AsyncTcpConnection(AsyncConnection, async_connection.Connection):
+class AsyncTcpConnection(AsyncConnection, classes.AsyncConnection):
     pass
 
 
-class AsyncUnixConnection(AsyncConnection, async_connection.UnixDomainSocketConnection):
+class AsyncUnixConnection(AsyncConnection, classes.AsyncUnixDomainSocketConnection):
     pass
 
 
-class UnixConnection(QuickSocketConnection, UnixDomainSocketConnection):
+class UnixConnection(QuickSocketConnection, classes.UnixDomainSocketConnection):
     """A connection on a Unix socket.  It has a host and a port because redis-py's cache of replies needs both."""
 
     host = "localhost"

@@ -6,9 +6,9 @@ from typing import Any, Final
 
 # From their modules: a test may have patched `redis.Redis`.
 from redis import exceptions
-from redis.client import Redis
 from redis.retry import Retry
 
+from miniredis.redis_py.classes import Redis
 from miniredis.redis_py.interruptions import is_interruption
 from miniredis.redis_py.originals import Originals, originals_of
 from miniredis.redis_py.pools import POOL_METHODS

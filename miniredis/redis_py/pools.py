@@ -12,10 +12,7 @@ import sys
 from functools import wraps
 from typing import Any, ClassVar, Final, cast
 
-# From their modules: a test may have patched `redis.ConnectionPool`.
-from redis.asyncio.connection import ConnectionPool as AsyncConnectionPool
-from redis.connection import ConnectionPool
-
+from miniredis.redis_py.classes import AsyncConnectionPool, ConnectionPool
 from miniredis.redis_py.connections import QuickConnection
 from miniredis.redis_py.interruptions import is_interruption
 from miniredis.redis_py.originals import Originals, originals_of

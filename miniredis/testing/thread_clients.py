@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from redis.connection import Connection
-
+from miniredis.redis_py.classes import Connection
 from miniredis.testing.background import OWN_THREAD, is_frozen, is_in_background
 
 

@@ -108,6 +108,20 @@ with mock.patch("redis.client.Redis", lambda: None), miniredis.open("data") as d
     assert db.tcp_url
 store()
 """,
+    "with a first client under patches of the classes of connections": """
+import redis.asyncio
+from unittest import mock
+class Down(redis.UnixDomainSocketConnection):
+    send_packed_command = None
+with (
+    mock.patch("redis.connection.UnixDomainSocketConnection", Down),
+    mock.patch("redis.connection.Connection"),
+    mock.patch("redis.asyncio.connection.Connection"),
+    miniredis.open("data") as db,
+):
+    db.client()
+store()
+""",
     "and closes under a mock of os.path.exists or os.access": """
 from unittest import mock
 for answer in (False, True):
