@@ -198,7 +198,7 @@ class StartFiles:
             return False
         kind, state = self._log_state(path)
         if kind != b"on":
-            return log.has_segments() and self.log_files.continues_snapshot(path)
+            return self.log_files.continues_snapshot(path)
         return bool(log.state()) and not log.is_at(state)
 
     def _preloaded(self, kind: str, path: str) -> list[LoadedFile]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-# From their modules: a test may have patched `redis.Redis`.
 from redis import exceptions
 from redis.retry import Retry
 

@@ -455,6 +455,7 @@ def test_the_log_does_not_answer_for_the_time_after_redis_has_saved_in_its_folde
     assert story.server.persistence.stop(None)
     story.now_s += 5
     (story.folder / ".env").write_text("REDIS_PASSWORD=secret")
+    (story.folder / "monday.rdb").write_bytes(b"REDIS0012\xff" + bytes(8))
     assert story.timeline().point_at(story.now_s) is not None
     (story.folder / "dump.rdb").write_bytes(b"REDIS0012\xff" + bytes(8))
     assert story.timeline().point_at(story.now_s) is None

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from miniredis.config.config import Config
+from miniredis.data_folder.folder import PRIVATE_FOLDER
 from miniredis.persistence.loading import LoadError
 from miniredis.persistence.start_files import follow_folder
 from persistence.harness import DiskServer, Start
@@ -106,6 +107,13 @@ def test_a_running_server_that_sets_an_unread_log_aside_lists_that(start: Start,
     (server := start(save="3600 1")).client().run(command)
     server.wait_for_child()
     assert "unread_log" in server.client().run("INFO problems").decode()
+
+
+def test_a_folder_of_open_loads_the_log_that_continues_a_snapshot_without_a_log(start: Start, tmp_path: Path):
+    (tmp_path / PRIVATE_FOLDER).mkdir()
+    run(start, "a", True)
+    run(start, "b", False, **LOG)
+    assert keys(start(save="3600 1")) == [b"a", b"b"]
 
 
 def test_preloaded_data_is_saved_although_nothing_was_written(start: Start, tmp_path: Path):

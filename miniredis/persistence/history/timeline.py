@@ -127,7 +127,8 @@ class Timeline:
             logged_ns = disk.identity(self._manifest_path)[2]
             newer = [path for path in paths if disk.identity(path)[2] >= logged_ns and os.access(path, os.R_OK)]
             heads = {path: disk.read_part(path, 0, AUX_BYTES) for path in newer}
-            is_of_others = any(path.endswith(".rdb") and b"log-state" not in head for path, head in heads.items())
+            # Under another name, a snapshot without that field is more likely a backup than the file of a Redis.
+            is_of_others = b"log-state" not in heads.get(os.path.join(folder.path, names.SNAPSHOT), b"log-state")
             return not is_of_others and not any(map(is_written_without_log, heads.values()))
         return False
 
