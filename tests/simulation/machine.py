@@ -171,8 +171,9 @@ class Machine:
             self.world.tell(f"{self} log", text)
             self.warnings += [text] * (level == "warning")
             self.world.require("CRITICAL == A stored" not in text, f"{self} cannot repeat a patch: {text}")
-            is_false_alarm = "cannot be read from" in text and not self.disk.failures
-            self.world.require(not is_false_alarm, f"{self} cannot read from a healthy disk: {text}")
+            if "cannot be read from" in text:  # it may pass on the words of another node, which name that one's file
+                owner = next((each for each in self.site.machines if f"{each.disk.folder}/" in text), self)
+                self.world.require(bool(owner.disk.failures), f"{owner} cannot read from a healthy disk: {text}")
             if defect is not None:
                 self.site.report_defect(f"{self}: {text}", defect, self)
 
