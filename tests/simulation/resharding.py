@@ -181,11 +181,18 @@ def _open_ends(site, slot: int) -> list:
     return [each for each in site.primaries() if each.checker.mirror.slot_state(slot) in (COMING, LEAVING)]
 
 
+def _all_lead(site) -> bool:
+    """A primary that is still fetching its shard's data does not show yet that it is the target of a move."""
+    heads = [each.engine for each in site.machines if b"myself,master" in each.peek("CLUSTER NODES")]
+    barriers = [each.replying.reply_barrier for each in heads]
+    return not any(each.role.is_replica for each in heads) and not any(each and each.refusal for each in barriers)
+
+
 async def close_open_slots(site) -> None:
     """Finish the moves by keys that have stopped, as `redis-cli --cluster fix` does."""
     for slot in site.areas:
         owners, ends = site.owners_of(slot), _open_ends(site, slot)
-        if len(owners) == 1 and ends and all(machine.is_ready for machine in site.machines):
+        if len(owners) == 1 and ends and all(machine.is_ready for machine in site.machines) and _all_lead(site):
             site.strike(Cause.RESHARD, *owners, *ends)
             site.world.tell("operator", f"closes the open slot {slot}")
             site.last_source = owners[0], site.id_of(owners[0]).encode()
