@@ -66,7 +66,13 @@ class Checker:
         self.injects: Callable[[object], bool] | None = None
         self._injected_s = -1.0
         self.engine.storage.on_unlogged_change.append(self._note_unlogged_change)
+        self.engine.scripting.keep_script = partial(self._keep_script, self.engine.scripting.keep_script)
         self._wrap_commands()
+
+    def _keep_script(self, keep, source: bytes) -> None:
+        """A server without room keeps the script of an EVAL that it refuses, which the plain engine never sees."""
+        keep(source)
+        self.plain.engine.scripting.keep_script(source)
 
     def _note_unlogged_change(self) -> None:
         """If a failed command has not declared what it writes, the replicas are cut off and get all data again."""
