@@ -121,9 +121,9 @@ class Room:
     def may_refuse(self, error: bytes, words: list[bytes], since_s: float, is_worker: bool) -> bool:
         """Whether a request with these words may have got this OOM since that time."""
         disk, config, is_for_others = self.machine.disk, self.engine.config, b"reserve for consumers" in error
-        if words[0] in CONSUMERS or (
-            words[0] in MOVES and "hot-memory" in self.machine.site.plan.features and b"disk" in error
-        ):
+        is_like_redis = config.int("maxmemory") and not config.int("hot-memory")  # which refuses moves at that limit
+        has_reserve = "hot-memory" in self.machine.site.plan.features and not is_like_redis
+        if words[0] in CONSUMERS or (words[0] in MOVES and has_reserve and b"disk" in error):
             return False
         if is_for_others and is_worker and not self._guesses:
             return False
