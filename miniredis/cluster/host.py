@@ -306,6 +306,8 @@ class EngineEnvironment(Environment):
         if self.engine.role.replication is None:
             self.engine.role.is_replica = False
             return ""
+        if keeps_data:  # the record may have come with a snapshot, and the bus may not have named the shard yet
+            self._join_shard_of_record()
         return self.engine.role.replication.promote(keeps_data=keeps_data)
 
     def took_over(self) -> None:

@@ -62,6 +62,16 @@ def test_after_a_failover_the_slot_stays_unless_the_target_has_taken_it(shard, s
         assert world.cluster(other).migrations.log[0].state.value == b"failed"
 
 
+def test_a_replica_that_takes_over_before_the_bus_has_named_its_shard_stays_in_it():
+    world = Checked(min_sync_replicas="1")
+    old, new = world.members(0)
+    myself, shard_id = world.cluster(new).view.myself, world.cluster(old).view.myself.shard_id
+    myself.shard_id = myself.primary.shard_id = b"0" * 40
+    assert new.call("CLUSTER", "FAILOVER", "TAKEOVER") == OK
+    assert myself.shard_id == shard_id
+    world.run_until(lambda: old.engine.role.is_replica and world.is_calm())
+
+
 @pytest.mark.parametrize(("step", "shard"), [("offered", 0), ("taken", 1)])
 def test_a_primary_knows_its_offer_or_its_receipt_after_a_crash(step, shard):
     options = {"appendonly": "yes", "appendfsync": "always", "cluster_replica_no_failover": "yes"}
