@@ -184,10 +184,10 @@ class Mirror:
 
     def follow_transfer(self, places: list) -> None:
         """Another node has sent these keys, or has got them."""
+        self.copies += len(places)  # the deletion of a key whose slot has left breaks a WATCH too
         places = [place for place in places if self.site.area_of(place) in self.promises.trails]
         for place in places:
             self.plain.copy_from(self.engine, place)
-            self.copies += 1
         self.enter_changes(places, is_transfer=True)
 
     def state(self, place) -> frozenset:
