@@ -73,7 +73,7 @@ def _backup_was_disturbed(case: Case) -> bool:
     return case.in_shard(*OUTAGES) or case.site.flushed_s >= case.site.audited_s
 
 
-@proves(rb"is loading newer data", is_first=True)
+@proves(rb"is loading newer data|full synchronisation is being loaded", is_first=True)
 def _replica_was_in_a_full_sync(case: Case) -> bool:
     return case.was(lambda each: each.is_syncing)
 

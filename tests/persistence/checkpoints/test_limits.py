@@ -4,6 +4,7 @@ import errno
 import os
 import shutil
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 
@@ -388,3 +389,15 @@ def test_a_value_that_reaches_the_cache_soon_needs_no_thread(begin, disk, misses
     assert server.engine.storage.fetching == threads
     server.run_threads()
     assert VALUE in reader.received()
+
+
+def test_the_segments_stay_while_a_full_sync_is_loaded_beside_the_old_data(begin):
+    server = begin(hot_memory="200kb")
+    client = server.client()
+    client.run("SET a 1")
+    server.checkpoint()
+    assert client.run("CONFIG SET hot-memory 0") == OK
+    server.engine.role.replication = Mock(is_async_loading=lambda: True)
+    assert b"full synchronisation is being loaded" in client.run("CONFIG SET appendonly no")
+    server.engine.role.replication = None
+    assert client.run("CONFIG SET appendonly no") == OK
