@@ -103,8 +103,14 @@ class Ownership:
         record = self.world.record
         if not record.shard_id:
             record = self._with_marks_of_view(record)
+            record = replace(record, copies=self._left_behind() & ~record.owned & ~record.slots(Kind.IMPORTING))
         new = mask_of(self.view.myself.ranges) & ~record.owned & ~record.given
         return record.taking(new) if new else record
+
+    def _left_behind(self) -> int:
+        """The slots with keys of a shard that we have left.  A sync deletes them, unless a promotion comes first."""
+        old = self.world.stored_record()
+        return self.world.used_mask() & (old.owned | old.copies) if self.world.promotion_epoch else 0
 
     def shard_id(self) -> bytes:
         """The ID for our record.  A node that Redis or an earlier release has reset still has that of its old shard."""

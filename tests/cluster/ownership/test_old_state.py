@@ -119,6 +119,21 @@ def test_restored_keys_of_a_moved_slot_are_kept_until_the_operator_sends_them(wo
     assert count_at(world, 7011) == b":2\r\n"
 
 
+def test_a_replica_that_takes_over_before_its_first_sync_deletes_the_keys_of_its_old_shard(world):
+    moved = world.servers[7002]
+    world.run(0.2)
+    moved.call("CONFIG", "SET", "masterauth", "outdated")
+    assert moved.call("CLUSTER", "REPLICATE", node_id(7011)) == OK
+    world.run(0.5)
+    assert moved.call("CLUSTER", "FAILOVER", "TAKEOVER") == OK
+    world.run(0.5)
+    assert Client(world.servers[7001]).call("DEL {06S}a") == b":1\r\n"
+    assert moved.call("CLUSTER", "SETSLOT", 0, "IMPORTING", node_id(7001)) == OK
+    for server in (moved, world.servers[7001]):
+        assert server.call("CLUSTER", "SETSLOT", 0, "NODE", node_id(7002)) == OK
+    assert count_at(world, 7002) == b":1\r\n"
+
+
 def test_a_restored_primary_serves_the_slots_that_came_after_its_backup(world):
     backup = folder_of(world.primary(1))
     move(world, to=1)
