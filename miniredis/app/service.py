@@ -303,7 +303,15 @@ class MiniRedisService(OrderedService):
 
     def prepare_stop(self, save: bool | None) -> bool:
         """Write all data to disk.  Returns False if that failed; then the server continues."""
+        self._finish_sync(save)
         return self.persistence.stop(save)
+
+    def _finish_sync(self, save: bool | None) -> None:
+        """Let the last RDB file have a snapshot that the primary has sent whole: Redis stores it before loading it."""
+        saves = bool(self.config.save_points()) if save is None else save
+        if saves and not (self.config.flag("appendonly") or self.engine.panic.has_begun or self.persistence.is_stopped):
+            link = self.replication.replication.primary_link
+            run_stop_steps(self.engine, [("loading the primary's snapshot", link.finish_loading)])
 
     def answer_rest(self) -> None:
         """Reply to the requests received so far, while their changes can still be saved."""
@@ -324,7 +332,8 @@ class MiniRedisService(OrderedService):
         """Stop the children; once no more clients can come, answer those that are there."""
         steps = super().stop_steps()
         after_ports = sum(child not in self._behind_ports for child in self)
-        return [*steps[:after_ports], ("answering the last requests", self.answer_rest), *steps[after_ports:]]
+        last = [("answering the last requests", self.answer_rest), ("ending a sync", lambda: self._finish_sync(None))]
+        return [*steps[:after_ports], *last, *steps[after_ports:]]
 
     def _start_child(self, work: Callable[[], None], now_s: float, kept: int) -> Child:
         child = start_silent_child(work, now_s, kept)

@@ -258,7 +258,7 @@ class PrimaryLink(PrimaryConnection):
         try:
             while incoming.may_step():
                 wait_s = incoming.delay.wait_s(incoming.keys())
-                if wait_s > 0:
+                if wait_s > 0 and end_ns != NO_END_NS:
                     self._schedule(self._load, wait_s)
                     return
                 if incoming.step():
@@ -278,6 +278,11 @@ class PrimaryLink(PrimaryConnection):
             self._schedule(self._load)
         elif not incoming.payload.is_complete:
             self._resume()
+
+    def finish_loading(self) -> None:
+        """Load a snapshot that has arrived whole to its end, without slices.  Does nothing within a script."""
+        if self.incoming is not None and self.incoming.payload.is_complete and not self.engine.delivery.is_in_block():
+            self._load(NO_END_NS)
 
     def _loaded(self, incoming: Incoming) -> None:
         """Replace our data by the loaded snapshot, and continue with the stream from its offset."""

@@ -199,3 +199,21 @@ async def test_a_replica_that_cannot_unlink_its_temporary_file_closes_it(site):
     await replica.run(f"REPLICAOF {primary.host} {PORT}")
     await site.sleep(8)
     assert replica.figure("master_link_status") == "down" and len(replica.process.open_files()) == before
+
+
+@pytest.mark.parametrize("old_keys", [0, 1])
+@pytest.mark.parametrize("by_command", [True, False])
+async def test_a_replica_that_stops_keeps_a_snapshot_that_has_arrived_whole(site, old_keys, by_command):
+    primary, replica = await start(site), await start(site, save="3600 1", key_load_delay=100_000)
+    await primary.run("DEBUG POPULATE 600")
+    await replica.run(f"DEBUG POPULATE {old_keys} old", f"REPLICAOF {primary.host} {PORT}")
+    link = replica.engine.role.replication.primary_link
+    await site.until(lambda: link.incoming is not None and link.incoming.keys(), 20)
+    primary.kill()
+    if by_command:
+        await replica.stop()
+    else:
+        replica.process.stop()
+        await site.until(lambda: not replica.is_up)
+    await replica.boot(key_load_delay=0)
+    assert await replica.run("DBSIZE") == 600
