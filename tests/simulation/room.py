@@ -1,5 +1,6 @@
 """Checks the limits of one server: they hold, and neither evict nor refuse more than they must."""
 
+import math
 import os
 from collections import Counter
 
@@ -43,6 +44,8 @@ class Room:
         self._oversized: Counter = Counter()
         self._is_adding = self._may_use_reserve = False
         self._refusals = 0
+        #: The server's count of changes, and how many values it had read from the disk at the last of them.
+        self._changes = self._reads = 0
         self._client_bytes = 0
         #: The most that the manual has planned for its folder so far, and what an earlier process has left there.
         self._planned_bytes, self._inherited_bytes = 0, machine.disk.used_bytes()
@@ -111,6 +114,8 @@ class Room:
         self._client_bytes = max(self._client_bytes, self.engine.clients.memory.total)
         self._is_adding = False
         self._watch_folder()
+        if self._changes != self.engine.effects.dirty:
+            self._changes, self._reads = self.engine.effects.dirty, self.machine.store().misses
         errors = self.engine.stats.error_counts
         refusals = errors.get(b"OOM", 0) + errors.get(b"EXECABORT", 0)
         if refusals != self._refusals and self.world.now > self._full_s + PROOF_S and self._is_short(0):
@@ -173,11 +178,14 @@ class Room:
 
     def check_request(self, commands: list, session) -> None:
         """A command or a transaction is about to run."""
-        config = self.engine.config
+        config, store = self.engine.config, self.machine.store()
+        # A value may return from the disk with less memory than it had.  The estimate of the changes is then too low
+        # until it leaves again, which may be before INFO measures anew.
+        estimate = store.account.data() if store.misses > self._reads else math.inf
         self._check_growth(commands, session)
         is_limited = config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction"
         if self._is_adding and is_limited and not all(map(_is_move, [c for c in commands if c.flags & DENYOOM])):
-            data = int(self.machine.info("persistence").get("disk_data_bytes", 0))
+            data = min(estimate, int(self.machine.info("persistence").get("disk_data_bytes", 0)))
             is_within = data - data // 256 <= self._limit("maxdisk", self._may_use_reserve) + KEY_BYTES // 4
             self.world.require(is_within, f"{self.machine} lets a producer use the reserve, or a worker pass it")
 
