@@ -261,6 +261,12 @@ def _slot_had_no_owner(case: Case) -> bool:
     return case.had_slot(lambda state: state == UNSERVED) and case.anywhere(*OUTAGES, Cause.RESHARD)
 
 
+@proves(rb"^CLUSTERDOWN The slots .* have no owner")
+def _query_met_slots_without_an_owner(case: Case) -> bool:
+    had_gap = case.was(lambda each: UNSERVED in (each.slots or ()))
+    return case.asks_shards() and had_gap and case.anywhere(*OUTAGES, Cause.RESHARD)
+
+
 @proves(rb"^CLUSTERDOWN The cluster is down|cluster is down")
 def _cluster_was_down(case: Case) -> bool:
     return case.was(lambda each: each.is_cluster_down) and case.anywhere(*OUTAGES)
