@@ -163,7 +163,7 @@ class Connection(Protocol):
             return False
         if reply[0] == b"sunsubscribe":  # also sent unasked, when the slot of the channel has moved
             request = self.unanswered()
-            return request is None or request.argv != [b"SUNSUBSCRIBE", reply[1]]
+            return request is None or request.argv != [b"SUNSUBSCRIBE", reply[1]] or not request.has_run
         if isinstance(reply, Push):
             return not reply[0].endswith(b"subscribe")
         return reply[0] in (b"message", b"pmessage", b"smessage")
