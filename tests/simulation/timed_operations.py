@@ -101,7 +101,8 @@ async def reconnect(site, chance) -> None:
     """A replica goes on where its connection has ended, if the backlog has the rest."""
     primary, _ = await _calm_pair(site, chance)
     if primary is not None:
-        before, offset, engine = primary.info("stats")["sync_full"], primary.offset(), primary.engine
+        before, engine = primary.info("stats")["sync_full"], primary.engine
+        offset = min(each.offset() for each in site.shard_of(primary))
         site.strike(Cause.NETWORK, *site.shard_of(primary))
         await site.world.sleep(0.05)
         await primary.call("CLIENT", "KILL", "TYPE", "replica")
