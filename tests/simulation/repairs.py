@@ -45,8 +45,9 @@ class Repair(Conversion):
     async def tear_log(self) -> None:
         """The log ends with a part of a command, or with the zeros of a power cut."""
         await self.mark()
-        path = Path(self.machine.disk.folder, self.machine.engine.replying.log_buffer.path)
+        log = self.machine.engine.replying.log_buffer
         manifest = await self._stop_whole()
+        path = Path(self.machine.disk.folder, log.path)  # a checkpoint may have begun a new file during the stop
         whole = self.chance.choice([b"", b"*1\r\n$5\r\nMULTI\r\n"]) + b"*2\r\n$3\r\nDEL\r\n$9\r\n{a}marker\r\n"
         with path.open("ab") as file:
             file.write(whole[: self.chance.randrange(1, len(whole))] + bytes(self.chance.choice([0, 0, 700])))
