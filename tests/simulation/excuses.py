@@ -280,14 +280,6 @@ def _shard_did_not_answer(case: Case) -> bool:
     return case.request.has_run and any(each.had(OUTAGES, case.since_s) for each in mates)
 
 
-@proves(rb"^CLUSTERDOWN No node has answered.*TRYAGAIN The index was created anew", is_first=True)
-def _full_node_refused_the_new_index(case: Case) -> bool:
-    """Above maxmemory a node takes no definitions, so it can keep the earlier index for as long as a query waits."""
-    engines = [each.engine for each in case.site.mates_of(case.machine) if each.is_ready]
-    is_full = any(0 < each.config.int("maxmemory") < each.memory.used() for each in engines)
-    return _shard_did_not_answer(case) or (is_full and _definitions_differed(case))
-
-
 @proves(rb"^TRYAGAIN")
 def _owner_was_undecided(case: Case) -> bool:
     machines = case.site.machines if case.asks_shards() else [case.machine]

@@ -386,6 +386,16 @@ def test_a_replica_answers_for_a_primary_long_before_its_failover(fault):
     assert asked.engine.problems.find(SHARD_MISSING, f"127.0.0.1:{lost.number}") is None
 
 
+def test_a_node_with_a_replaced_index_does_not_wait_for_the_replicas_of_others():
+    world = shards_with_documents()
+    asked, other = world.primary(0), world.primary(1)
+    world.run(3)
+    world.cluster(other).world.put_note(b"ft-index:i", b"%d" % (1 << 62))
+    world.run(0.1)
+    assert count_at(asked) == b"-TRYAGAIN The index was created anew while this node was away\r\n"
+    assert asked.engine.problems.find(SHARD_MISSING, f"127.0.0.1:{other.number}") is None
+
+
 def test_a_node_that_has_given_its_last_slot_away_answers_for_nobody_until_it_has_a_copy():
     world = shards_with_documents(cluster_allow_replica_migration="yes", repl_diskless_sync_delay="5")
     leaving, heir = world.primary(1), world.primary(0)

@@ -32,6 +32,8 @@ MERGE: Final = b"MERGE"
 EXPECTING: Final = b"EXPECTING"
 #: The error of a node that has never had an index, or only an outdated one.
 NO_DEFINITIONS: Final = b"NODEFINITIONS"
+#: The error for a node that asks about an outdated index.
+CREATED_ANEW: Final = b"TRYAGAIN The index was created anew while this node was away"
 #: The least time between two comparisons with one node, and after an error reply.
 INTERVAL_MS: Final = 1000
 REFUSED_MS: Final = 10_000
@@ -76,7 +78,7 @@ class Convergence:
         if own < version:
             raise ReplyError(NO_DEFINITIONS + b" A node has missed that the index was created anew")
         if own > version:
-            raise ReplyError(b"TRYAGAIN The index was created anew while this node was away")
+            raise ReplyError(CREATED_ANEW)
 
     def _flushed(self) -> None:
         """Emptying a node without slots must not delete the cluster's indexes."""

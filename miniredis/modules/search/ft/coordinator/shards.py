@@ -17,7 +17,7 @@ from miniredis.cluster.queries.shares import Share
 from miniredis.commands.context import Context
 from miniredis.dispatch.contexts import engine_of
 from miniredis.modules.search.base.errors import index_not_found
-from miniredis.modules.search.ft.coordinator.convergence import NO_DEFINITIONS, convergence_of
+from miniredis.modules.search.ft.coordinator.convergence import CREATED_ANEW, NO_DEFINITIONS, convergence_of
 from miniredis.modules.search.ft.coordinator.requests import READ, ask_for_client, client_rights
 from miniredis.modules.search.ft.coordinator.scopes import run_for_share
 from miniredis.modules.search.ft.index_access import catalog_of
@@ -79,6 +79,9 @@ class SearchQuestion(Question):
 
     def is_unprepared(self, refusal: ReplyError) -> bool:
         return refusal.code() in LACKS_INDEX
+
+    def is_outdated(self, refusal: ReplyError) -> bool:
+        return refusal.message == CREATED_ANEW
 
     def discard(self, answer: Answer) -> None:
         if self.on_discard is not None:
