@@ -1,4 +1,6 @@
 import shutil
+from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -13,9 +15,11 @@ from health.mistakes import (
     mended,
     stays_healthy,
 )
+from miniredis.cluster.bus.bus import BusProtocol
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.protocol import messages
+from miniredis.dispatch.gates import GATE_BUSY
 from simulation.wire import Error
 
 NODE = {"cluster_enabled": "yes", "databases": 1}
@@ -279,6 +283,36 @@ async def test_a_search_fails_at_once_if_only_the_replica_of_a_dead_primary_has_
         await each.run("CLUSTER DELSLOTS 15495")
     owner.kill()
     assert f"{replica.host}:6379 has keys in them" in str(await node.reply("FT.SEARCH i word"))
+
+
+async def test_a_search_does_not_leave_out_a_busy_node_that_sends_no_greeting(site):
+    settings = {"cluster_secret": PRIVATE, "cluster_require_full_coverage": "no", "timeout": 1}
+    node, busy = await site.start_cluster(0, 0, **settings)
+    await node.repeat(CREATE_INDEX)
+    await busy.run("HSET a t word")
+    await site.sleep(3)  # the links of queries close
+    bus, greet = busy.service.cluster.bus, BusProtocol.sendLine
+    busy.engine.admission.gates |= GATE_BUSY  # as during a long script
+    bus.participant.receive = bus.participant.tick = lambda *frame: None
+    with patch.object(BusProtocol, "sendLine", lambda self, line: self.bus is bus or greet(self, line)):
+        await site.sleep(20)
+        assert isinstance(await node.reply("FT.SEARCH i word", within_s=30), Error)
+    busy.kill()
+
+
+async def test_a_replica_without_its_nodes_file_replaces_its_dead_primary(site):
+    node, dead, replica = await site.start_cluster(0, 1, appendonly="yes")
+    await dead.run("SET a 1")
+    await replica.repeat("DBSIZE", "1")
+    name = dead.node_id()
+    await replica.stop()
+    dead.kill()
+    Path(replica.disk.folder, "nodes.conf").unlink()
+    await replica.boot()
+    await replica.run(f"CLUSTER MEET {node.host} 6379")
+    await replica.repeat(f"CLUSTER REPLICATE {name}", within_s=15)
+    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await replica.repeat("GET a", "b'1'", within_s=15)
 
 
 async def test_an_empty_replica_of_a_forgotten_primary_lets_no_search_fail(site):

@@ -146,6 +146,8 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         link.peer_ip = self.transport.getPeer().host.encode()
         link.local_ip = self.transport.getHost().host.encode()
         self.bus.protocols[self] = None
+        if link.node is not None:
+            link.node.has_accepted = True
         if self.bus.secret:
             self.seal = Seal(self.bus.secret, token_bytes(NONCE_BYTES), link.node is not None)
             self.sendLine(self.seal.hello())  # type: ignore[no-untyped-call]
@@ -235,6 +237,8 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
 
     def connection_failed(self, reason: Failure) -> None:
         self._note_failure(reason)
+        if self.link.node is not None:
+            self.link.node.has_accepted = False
         self.link.protocol = None
         self.bus.link_gone(self.link)
 

@@ -50,6 +50,7 @@ class ClusterNode:
         "fail_ms",
         "failure_reports",
         "flags",
+        "has_accepted",
         "heard_ms",
         "hostname",
         "human_name",
@@ -109,6 +110,8 @@ class ClusterNode:
         self.link: Link | None = None  # the link that we opened
         #: Why our last link to it has failed; empty once it has answered.
         self.link_failure = ""
+        #: Whether it has accepted our last connection.  With cluster-secret, a busy node does so without a link.
+        self.has_accepted = False
         #: Whether its last attempt to save its state has failed: then it can neither vote nor ask for votes.
         self.is_unsaved = False
         self.inbound: Link | None = None  # the link that it opened
