@@ -304,14 +304,15 @@ async def test_a_replica_without_its_nodes_file_replaces_its_dead_primary(site):
     node, dead, replica = await site.start_cluster(0, 1, appendonly="yes")
     await dead.run("SET a 1")
     await replica.repeat("DBSIZE", "1")
-    name = dead.node_id()
+    names = dead.node_id(), replica.node_id()
     await replica.stop()
     dead.kill()
     Path(replica.disk.folder, "nodes.conf").unlink()
     await replica.boot()
+    await node.run(*[f"CLUSTER FORGET {name}" for name in names])
     await replica.run(f"CLUSTER MEET {node.host} 6379")
-    await replica.repeat(f"CLUSTER REPLICATE {name}", within_s=15)
-    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await node.repeat("CLUSTER NODES", "connected 15495")
+    await replica.run("CLUSTER ADDSLOTSRANGE 8192 15494 15496 16383")  # as `redis-cli --cluster fix` would
     await replica.repeat("GET a", "b'1'", within_s=15)
 
 

@@ -7,7 +7,6 @@ from typing import Final
 
 from miniredis.cluster.commands.arguments import cluster_of, node_argument, port_argument
 from miniredis.cluster.protocol.node import MEET
-from miniredis.cluster.protocol.ranges import mask_of
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -102,11 +101,7 @@ def replicate(ctx: Context, argv: list[bytes]) -> object:
     if node.is_replica:
         raise error(b"I can only replicate a master, not a replica.")
     if view.myself.is_primary and (view.myself.slots or ctx.keyspace.total_keys()):
-        # A replica that has lost its nodes.conf starts as a primary, and may have the last copy of this node's keys.
-        has_other_keys = cluster.world.used_mask() & ~mask_of(node.ranges)
-        if view.myself.slots or has_other_keys or not node.has_failed:
-            raise error(b"To set a master the node must be empty and without assigned slots.")
-        _keep_last_copy(ctx)
+        raise error(b"To set a master the node must be empty and without assigned slots.")
     replication, head = cluster.engine.role.replication, view.myself.head()
     if replication is None or not replication.may_have_last_copy():
         if node is not head and node.shard_id == view.myself.shard_id:
