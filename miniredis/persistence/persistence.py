@@ -211,7 +211,8 @@ class Persistence:
         if not wanted and is_loading and (self.startup.files.manifest.segments or self.checkpoints.store.is_used()):
             raise Refused(b"the segments of the log are being loaded; try again afterwards")
         replication = self.engine.role.replication
-        if not wanted and self.checkpoints.store.is_used() and replication and replication.is_async_loading():
+        is_syncing = self.engine.admission.gates & GATE_LOADING or (replication and replication.is_async_loading())
+        if not wanted and self.checkpoints.store.is_used() and is_syncing:
             # Only the data in use can be fetched from the segments, and the new data may lie in them too.
             raise Refused(b"the data of a full synchronisation is being loaded; try again afterwards")
         if self.startup.loaded is None or wanted == (self.log is not None):

@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from miniredis.data_folder.disk import Disk
+from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.keyspace.segments.account import resident_bytes
 from miniredis.persistence.loading import LoadError
 from miniredis.web.figures import ProcessFigures
@@ -391,7 +392,7 @@ def test_a_value_that_reaches_the_cache_soon_needs_no_thread(begin, disk, misses
     assert VALUE in reader.received()
 
 
-def test_the_segments_stay_while_a_full_sync_is_loaded_beside_the_old_data(begin):
+def test_the_segments_stay_while_a_full_sync_is_loaded(begin):
     server = begin(hot_memory="200kb")
     client = server.client()
     client.run("SET a 1")
@@ -400,4 +401,7 @@ def test_the_segments_stay_while_a_full_sync_is_loaded_beside_the_old_data(begin
     server.engine.role.replication = Mock(is_async_loading=lambda: True)
     assert b"full synchronisation is being loaded" in client.run("CONFIG SET appendonly no")
     server.engine.role.replication = None
+    server.engine.admission.gates |= GATE_LOADING  # as in a load in place
+    assert b"full synchronisation is being loaded" in client.run("CONFIG SET appendonly no")
+    server.engine.admission.gates &= ~GATE_LOADING
     assert client.run("CONFIG SET appendonly no") == OK
