@@ -19,6 +19,7 @@ from miniredis.app.programs.local_cluster import POLL_S, LocalCluster, access_of
 from miniredis.app.programs.options import Start
 from miniredis.cluster.migration.moving import NotConnected, Replies, Target, TargetLinks
 from miniredis.config.config import Config
+from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 
@@ -96,6 +97,21 @@ def test_an_interrupted_forming_is_finished(monkeypatch: pytest.MonkeyPatch, sta
         assert form(joined)[0].check(AssertionError)
     assert form(joined, was_interrupted=True) == [None]
     assert sum(node.view.myself.is_replica for node in nodes_of(joined)) == 3
+
+
+def test_a_cluster_is_not_ready_while_a_node_loads() -> None:
+    joined = MemoryCluster()
+    admission = joined.add().server.engine.admission
+    assert form(joined) == [None]
+    admission.gates |= GATE_LOADING
+    outcome: list[Any] = []
+    waits: list[Deferred[None]] = [Deferred()]
+    forming = Forming(NodeLinks(joined), list(joined.nodes), lambda seconds: waits[0])
+    forming.reach().addCallback(lambda _: forming.run()).addBoth(outcome.append)
+    assert outcome == []
+    admission.gates &= ~GATE_LOADING
+    waits[0].callback(None)
+    assert outcome == [None]
 
 
 def test_more_nodes_than_the_cluster_has_are_refused() -> None:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from twisted.internet.defer import inlineCallbacks
+from twisted.internet.defer import Deferred, inlineCallbacks
 
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
 from miniredis.keyspace.slots import SLOTS
@@ -108,6 +108,8 @@ class Forming:
                 advice = "Give the first port of that cluster, put that node's folder back, or give an empty folder"
                 raise FormingFailed(f"dir has a cluster already, but none of its nodes on port {new[0]}. {advice}")
             for number in range(len(self.ports)):
+                while (yield self._is_loading(number)):
+                    yield self.wait(RETRY_EVERY_S)
                 yield self._until(number, b"INFO", b"cluster_state:ok", 1)
         finally:
             self.close()
@@ -141,6 +143,11 @@ class Forming:
             primary = yield self.ask(number % primaries, b"CLUSTER", b"MYID")
             yield self._until(number, b"NODES", primary + b" ", 1)
             yield self.ask(number, b"CLUSTER", b"REPLICATE", primary)
+
+    def _is_loading(self, number: int) -> Deferred[bool]:
+        """Any other failure is left to the next request."""
+        asked: Deferred[object] = self.ask(number, b"PING")
+        return asked.addCallbacks(lambda _: False, lambda failure: ": LOADING" in failure.getErrorMessage())
 
     @inlineCallbacks
     def _until(self, number: int, what: bytes, text: bytes, count: int) -> Any:
