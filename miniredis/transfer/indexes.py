@@ -227,8 +227,8 @@ def read_index(database: Database, name: bytes) -> Index | None:
         flags = tuple(each for each in words[6:] if each in _FIELD_FLAGS)
         if takes_options and is_like_option(about["identifier"]):
             schema.append("SORTABLE")
-        schema += _field_words(about, flags, is_sortable="SORTABLE" in words[6:])
-        takes_options = about["type"] in ("TEXT", "TAG") and schema[-1] not in ("SORTABLE", "NOINDEX")
+        schema += _field_words(about, flags, words[6:])
+        takes_options = about["type"] in ("TEXT", "TAG") and schema[-1] not in ("SORTABLE", "UNF", "NOINDEX")
         place = _place_of(about["identifier"]) if is_json else (about["identifier"],)
         if place is not None:
             vector = int(about.get("dim", 0)), about.get("data_type", "FLOAT32")
@@ -247,6 +247,9 @@ def read_index(database: Database, name: bytes) -> Index | None:
     prefixes = definition[b"prefixes"] or [b""]
     head = [b"FT.CREATE", name, b"ON", definition[b"key_type"], b"PREFIX", len(prefixes), *prefixes]
     head += [b"LANGUAGE", language] * (language != "english")
+    if float(score := definition.get(b"default_score", 1)) != 1:
+        head += [b"SCORE", score]
+    head += info.get(b"index_options", [])
     creation = tuple(map(_text, [*head, *settings, b"SCHEMA", *schema]))
     lacks_fields = len(fields) < len(info[b"attributes"])
     index = Index(name, is_json, prefixes, fields, *counts, last_error, language, *scan)
@@ -262,8 +265,8 @@ def _text(word: object) -> str:
     return word.decode("utf-8", "replace") if isinstance(word, bytes) else str(word)
 
 
-def _field_words(about: dict[str, str], flags: tuple[str, ...], is_sortable: bool) -> list[str]:
-    """The words of FT.CREATE for one field, from what FT.INFO says `about` it."""
+def _field_words(about: dict[str, str], flags: tuple[str, ...], options: list[str]) -> list[str]:
+    """The words of FT.CREATE for one field, from what FT.INFO says `about` it.  `options` are all its further words."""
     words = [about["identifier"], *["AS", about["attribute"]] * (about["attribute"] != about["identifier"])]
     words.append(about["type"])
     if about["type"] == "VECTOR":
@@ -276,7 +279,9 @@ def _field_words(about: dict[str, str], flags: tuple[str, ...], is_sortable: boo
     if "coord_system" in about:
         words.append(about["coord_system"])
     last = [each for each in flags if each == "NOINDEX"]
-    return [*words, *(each for each in flags if each not in last), *["SORTABLE"] * is_sortable, *last]
+    words += [*(each for each in flags if each not in last), *["WITHSUFFIXTRIE"] * ("WITHSUFFIXTRIE" in options)]
+    is_unnormalised = "UNF" in options and about["type"] in ("TEXT", "TAG")  # any other sortable field is, unasked
+    return [*words, *["SORTABLE"] * ("SORTABLE" in options), *["UNF"] * is_unnormalised, *last]
 
 
 def scanned_index(database: Database, name: bytes) -> Index | None:

@@ -128,6 +128,23 @@ def test_the_printed_index_may_have_an_apostrophe(desk):
     assert b"@a=='b'" in split_arguments(re.search("FT.CREATE .*", desk.output)[0].encode())
 
 
+def test_the_printed_index_has_all_options(desk):
+    head = "FT.CREATE shop PREFIX 1 shop: FILTER @a!='x' SCORE 0.5 NOOFFSETS NOFREQS MAXTEXTFIELDS"
+    desk.client.execute_command(*f"{head} SCHEMA a TEXT WITHSUFFIXTRIE SORTABLE UNF n NUMERIC SORTABLE".split())
+    desk.client.hset("shop:1", mapping={"a": "b", "n": 1})
+    desk.export("shop.csv")
+    before = read_info(desk)
+    desk.client.execute_command("FT.DROPINDEX", "shop")
+    desk.client.execute_command(*split_arguments(re.search("FT.CREATE .*", desk.output)[0].encode()))
+    assert read_info(desk) == before
+
+
+def read_info(desk):
+    info = desk.client.execute_command("FT.INFO", "shop")
+    info = info if isinstance(info, dict) else dict(zip(info[::2], info[1::2], strict=True))
+    return [info[name] for name in ("index_options", "index_definition", "attributes")]
+
+
 @pytest.mark.parametrize("start", ["1\u00a000", "1\u201900", "00"])
 def test_ids_that_were_converted_to_numbers_do_not_stop_an_update(desk, start):
     desk.load(f"id;name\n{start}1;a\n{start}2;b\n", "--type", "id=number")
