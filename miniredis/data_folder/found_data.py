@@ -45,11 +45,7 @@ class DataFiles:
         return [path for path in found if names.UNREAD not in os.path.basename(os.path.dirname(path))]
 
     def snapshots(self) -> list[str]:
-        return [
-            path
-            for path in self._find("*.rdb")
-            if not os.path.basename(path).startswith("temp-") and not path.endswith(names.RDB_BASE)
-        ]
+        return [path for path in self._find("*") if _is_snapshot(path)]
 
     def _newest_snapshot(self) -> str:
         """Copies of the snapshot that a start would load do not count."""
@@ -134,6 +130,19 @@ class DataFiles:
 
     def has_log(self) -> bool:
         return os.path.exists(self.log())
+
+
+def _is_snapshot(path: str) -> bool:
+    """A name with `.rdb` or `.aof` before its end is that of a copy.  Under others, the file's first bytes decide."""
+    name = os.path.basename(path)
+    if name.startswith("temp-") or name.endswith(names.RDB_BASE):
+        return False
+    if any(part in name for part in (".rdb", ".aof", names.UNREAD, names.TEMPORARY)):
+        return name.endswith(".rdb")
+    with suppress(OSError):
+        is_log = any(_aux(path, field).startswith(b"\xc0\x01") for field in (b"aof-preamble", b"aof-base"))
+        return _head(path).startswith((b"REDIS00", b"VALKEY0")) and not is_log
+    return False
 
 
 def _parts(manifest: str) -> list[str]:

@@ -368,7 +368,13 @@ def test_the_shell_keeps_the_history_of_a_server(run, start, tmp_path, command):
 
 
 @pytest.mark.parametrize(
-    "options", [["--dbfilename", "shop.rdb"], [*LOG, "--appenddirname", "logs"], [*LOG, "--appendfilename", "shop.aof"]]
+    "options",
+    [
+        ["--dbfilename", "shop.rdb"],
+        ["--dbfilename", "shop.db"],
+        [*LOG, "--appenddirname", "logs"],
+        [*LOG, "--appendfilename", "shop.aof"],
+    ],
 )
 def test_a_folder_of_ours_that_a_server_has_used_with_other_names(run, start, tmp_path, options):
     with miniredis.open(folder := tmp_path / "data") as db:
