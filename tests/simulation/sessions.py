@@ -102,6 +102,7 @@ async def block(client, chance) -> None:
             world.spawn(connection.ask([command], foreseen=(LOST if fate == "leaves" else b"UNBLOCKED",))),
         )
         await client.until_run(connection)
+        ran_s = world.now  # it may have waited for a checkpoint first
         if fate == "stays":
             waiting.append(connection)
         elif fate == "leaves":
@@ -110,7 +111,7 @@ async def block(client, chance) -> None:
             if fate != "ends":
                 await client.expect(pusher, (f"CLIENT UNBLOCK {connection.id} {fate}", 1), needs_calm=True)
             [reply] = await replies
-            is_timely = fate != "ends" or 0.049 <= world.now - began_s < LATE_S
+            is_timely = fate != "ends" or began_s + 0.049 <= world.now < ran_s + LATE_S
             is_right = isinstance(reply, Error) if fate == "ERROR" else reply is None
             client.require(is_right and is_timely, f"{fate}: {reply} after {world.now - began_s} s", needs_calm=True)
     jobs = [b"%d" % number for number in range(4)]
