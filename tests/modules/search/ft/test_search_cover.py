@@ -441,6 +441,24 @@ def test_a_replica_that_stalls_is_waited_for():
     assert count_after(world, asked, 4, lambda: setattr(replicas[-1], "is_paused", False)) == b"*1\r\n:10\r\n"
 
 
+def test_a_replica_that_is_still_known_as_a_primary_is_waited_for():
+    world = patient_shards()
+    asked, lost = world.primary(0), world.primary(1)
+    view = world.cluster(asked).view
+    replicas = [view.find(world.cluster(each).view.myself.id) for each in replicas_of(world, lost)]
+    lost.end(Restart.CRASH)
+    for replica in replicas_of(world, lost):
+        replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    world.run_until(lambda: replicas[0].primary.has_failed, 60)
+    for node in replicas:  # as after a failover, until the former primary's next ping
+        view.make_primary(node)
+    client = Client(asked)
+    early = client.port.call(*b"FT.SEARCH i * LIMIT 0 0".split())
+    world.run_until(lambda: all(node.is_replica for node in replicas))
+    world.run(1)
+    assert early + client.received() == b"*1\r\n:10\r\n"
+
+
 def test_a_replica_that_says_only_busy_keeps_its_shard_from_being_left_out():
     world = shards_with_documents()
     asked, lost = world.primary(0), world.primary(1)
