@@ -179,9 +179,14 @@ class Machine:
 
     def after_turn(self) -> None:
         self.conditions.look()
-        if self.is_ready and not self.is_sentinel and self.engine.role.is_replica:
-            history = self.service.replication.replication.history.id
-            self.copied[history] = max(self.copied.get(history, 0), self.offset())
+        if self.is_ready and not self.is_sentinel:
+            history = self.service.replication.replication.history
+            # A replica may apply its last commands in the turn of its promotion.
+            name, offset = history.second_id, history.second_until
+            if self.engine.role.is_replica:
+                name, offset = history.id, self.offset()
+            if self.engine.role.is_replica or name in self.copied:
+                self.copied[name] = max(self.copied.get(name, 0), offset)
         for observe in self.on_turn:
             observe()
         if not self.is_ready or self.is_sentinel:
