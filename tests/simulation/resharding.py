@@ -68,6 +68,8 @@ async def _move(site, chance, source, slots: set[int], way) -> None:
         client.hurry()
     for machine in [] if site.is_synchronous else site.mates_of(target):
         machine.arrived_areas.update(areas)
+        if machine is not target and machine.is_primary:  # after a takeover, the target may be the one that yields
+            site.ledger.missed_areas.update(areas)
     site.movers, site.last_source = [source, target], (source, site.id_of(source).encode())
     site.strike(Cause.RESHARD, source, target)
     for machine in site.mates_of(source) if is_drain else ():
