@@ -88,12 +88,15 @@ class Inquiries:
         return [each for each in transfers if not each.slots & self.ownership.in_handover]
 
     def _is_gone(self, transfer: Transfer) -> bool:
-        """Whether all nodes of the other shard were forgotten or have joined other shards."""
+        """Whether all nodes of the other shard were forgotten or have joined other shards.
+
+        After a takeover, an operator may have named a second primary of our own shard.  That ends with the rivalry.
+        """
         view = self.view
-        if any(node.shard_id == transfer.shard_id for node in view.peers()):
+        if transfer.shard_id != view.myself.shard_id and any(n.shard_id == transfer.shard_id for n in view.peers()):
             return False
         node = view.find(transfer.node_id)
-        return view.is_blacklisted(transfer.node_id) if node is None else node.is_replica
+        return view.is_blacklisted(transfer.node_id) if node is None else node.is_replica or node is view.myself
 
     def _ask(self, node: ClusterNode) -> None:
         ownership, world = self.ownership, self.world

@@ -207,6 +207,14 @@ def test_a_primary_without_claims_follows_a_later_primary_of_its_shard(state, ep
     assert (primary.view.myself.primary is primary.other) == follows
 
 
+def test_a_move_to_a_rival_in_our_shard_ends_when_that_has_become_our_replica():
+    primary = Primary(SERVED)
+    primary.other.shard_id, primary.other.config_epoch = WE, 1
+    assert primary.node.call("CLUSTER", "SETSLOT", 0, "MIGRATING", THEY) == OK
+    primary.view.make_replica(primary.other, primary.view.myself)
+    primary.assert_becomes(SERVED)
+
+
 def test_a_primary_does_not_follow_a_node_of_its_shard_for_a_slot_that_is_leaving():
     primary = Primary(DISPUTED | MIGRATING)
     primary.view.assign(9, primary.view.myself)
