@@ -110,7 +110,11 @@ async def _see_through(site, areas: list[int], source, target, began_s: float) -
     def is_hindered() -> bool:
         causes = {*OUTAGES} - {Cause.FAILOVER} if source.shard == target.shard else OUTAGES
         is_struck = site.shard_had(source, causes) or site.shard_had(target, causes)
-        return is_struck or site.flushed_s >= began_s or room.short_s >= began_s - PROOF_S
+        # An earlier move that was still running may have taken a slot elsewhere.
+        is_taken = any(
+            each.shard not in (source.shard, target.shard) for area in areas for each in site.owners_of(area)
+        )
+        return is_struck or is_taken or site.flushed_s >= began_s or room.short_s >= began_s - PROOF_S
 
     def problem() -> str:
         if all(site.owners_of(area) == [target] for area in areas) or is_hindered():
