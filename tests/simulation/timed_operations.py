@@ -49,7 +49,9 @@ async def spoil_log(site, chance) -> None:
     machine = await _calm_primary(site, chance)
     if machine is None or site.settings["appendonly"] != "yes" or machine.had([Cause.STORAGE]):
         return
-    await site.demand(lambda: "a rewrite runs" * machine.service.persistence.persistence.rewriter.is_running())
+    # Near maxdisk, checkpoints may follow each other for as long as the load lasts.  The audit demands their end.
+    if await site.world.until(lambda: "runs" * machine.service.persistence.persistence.rewriter.is_running(), 10):
+        return
     current = Path(machine.disk.folder, machine.engine.replying.log_buffer.path)
     path = chance.choice([current, current, *current.parent.glob("*.manifest")])
     site.world.tell("operator", f"spoils {path.name} of {machine}")
