@@ -392,8 +392,9 @@ class ClusterSite(Site):
         while True:
             number, offsets = self.ledger.number, {each: each.offset() for each in self.primaries()}
             await self.world.sleep(0.1)
+            leaders = {*self.primaries()}.union(*self.holders.values())  # one may have given its slots away since
             has_lost = any(self.ledger.allowed_losses.values()) or any(
-                each.promoted_s > self.audited_s or (each.is_primary and each.had([Cause.RESTART], self.audited_s))
+                each.promoted_s > self.audited_s or (each in leaders and each.had([Cause.RESTART], self.audited_s))
                 for each in self.machines
             )
             if not has_lost and all(each.has_all_of(offsets) for each in self.machines):
