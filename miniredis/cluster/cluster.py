@@ -12,6 +12,7 @@ from miniredis.cluster.host import EngineEnvironment, settings_of
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.import_tasks import ImportTasks
 from miniredis.cluster.migration.slot_migration import Migrations
+from miniredis.cluster.ownership.former_shard import FormerShard
 from miniredis.cluster.ownership.inquiries import RECORD_OPTION, Inquiries
 from miniredis.cluster.ownership.orders import Orders
 from miniredis.cluster.ownership.orphans import Orphans
@@ -61,7 +62,12 @@ class Cluster(LocalNode):
         self.imports = ImportTasks(self, self.migrations)
         self.orders = Orders(self.ownership)
         self.inquiries = Inquiries(self.ownership)
-        world.on_tick += [self.migrations.tick, self.ownership.tick, self.inquiries.tick]
+        world.on_tick += [
+            self.migrations.tick,
+            FormerShard(self.ownership).tick,
+            self.ownership.tick,
+            self.inquiries.tick,
+        ]
         world.on_tick += [Orphans(self.ownership).tick, Resignation(self).tick]
         self.health = ClusterHealth(self)
         self.participant.enter_problem = engine.problems.enter

@@ -140,8 +140,14 @@ class EngineEnvironment(Environment):
         pause = self.engine.pause
         return (pause.is_on() and pause.reason == FOR_SLOT_MIGRATION) or self.record.slots(Kind.OFFER) != 0
 
+    def is_new_primary(self) -> bool:
+        """Whether this primary has neither an epoch nor replicas, as after a start without nodes.conf."""
+        myself = self.view.myself if self.view is not None else None
+        return myself is not None and myself.is_primary and not (myself.config_epoch or myself.replicas)
+
     def has_slot_record(self) -> bool:
-        record = self.record
+        """For a new primary, the record of any shard counts: it may return there (ownership/former_shard.py)."""
+        record = self.stored_record() if self.is_new_primary() else self.record
         return bool(record.owned or record.transfers or record.copies & ~record.given)
 
     def only_keeps_keys(self, slot: int) -> bool:

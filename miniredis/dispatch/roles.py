@@ -102,6 +102,10 @@ class Replication:
         """The data of the next primary may replace ours, even in a min-sync-replicas group."""
         raise NotImplementedError
 
+    def left_shard(self) -> bytes:
+        """The ID of the shard whose data this node still has, if that is not its present shard; else empty."""
+        raise NotImplementedError
+
     def may_have_last_copy(self) -> bool:
         """Whether this server is cut off from its min-sync-replicas group, and has data of that group."""
         raise NotImplementedError

@@ -1,5 +1,4 @@
 import shutil
-from pathlib import Path
 from unittest.mock import patch
 
 import pytest
@@ -298,22 +297,6 @@ async def test_a_search_does_not_leave_out_a_busy_node_that_sends_no_greeting(si
         await site.sleep(20)
         assert isinstance(await node.reply("FT.SEARCH i word", within_s=30), Error)
     busy.kill()
-
-
-async def test_a_replica_without_its_nodes_file_replaces_its_dead_primary(site):
-    node, dead, replica = await site.start_cluster(0, 1, appendonly="yes")
-    await dead.run("SET a 1")
-    await replica.repeat("DBSIZE", "1")
-    names = dead.node_id(), replica.node_id()
-    await replica.stop()
-    dead.kill()
-    Path(replica.disk.folder, "nodes.conf").unlink()
-    await replica.boot()
-    await node.run(*[f"CLUSTER FORGET {name}" for name in names])
-    await replica.run(f"CLUSTER MEET {node.host} 6379")
-    await node.repeat("CLUSTER NODES", "connected 15495")
-    await replica.run("CLUSTER ADDSLOTSRANGE 8192 15494 15496 16383")  # as `redis-cli --cluster fix` would
-    await replica.repeat("GET a", "b'1'", within_s=15)
 
 
 async def test_an_empty_replica_of_a_forgotten_primary_lets_no_search_fail(site):

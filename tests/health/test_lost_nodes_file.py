@@ -1,0 +1,145 @@
+"""A node starts with its data, but without its nodes.conf."""
+
+from unittest.mock import patch
+
+import pytest
+
+from health.mistakes import ends_healthy, lists
+from miniredis.cluster.ownership.ownership import Ownership
+
+SETTINGS = {
+    "appendonly": "yes",
+    "cluster_require_full_coverage": "no",
+    "cluster_replica_validity_factor": 10,
+    "cluster_allow_replica_migration": "yes",
+}
+
+
+async def start_shards(site):
+    """The primary of another shard; then the primary that has the key `a`, and its replica."""
+    other, _, primary, replica = await site.start_cluster(0, 0, 1, **SETTINGS)
+    await other.repeat("FT.CREATE i SCHEMA t TEXT")
+    await primary.repeat("HSET a t word", "1")
+    await replica.repeat("DBSIZE", "1")
+    return other, primary, replica
+
+
+async def lose_file(node, dead=None):
+    """Returns the ID that the node had."""
+    old_id = node.node_id()
+    await node.stop()
+    if dead is not None:
+        dead.kill()
+    (node.folder / "nodes.conf").unlink()
+    await node.boot()
+    return old_id
+
+
+async def forget(site, node_id):
+    for node in site.machines:
+        await node.reply(f"CLUSTER FORGET {node_id}")  # some have never known it
+
+
+async def meet(node, other):
+    await node.run(f"CLUSTER MEET {other.host} 6379")
+    await node.shows(role="slave")
+
+
+@ends_healthy
+@pytest.mark.parametrize(("order", "restarts"), [("FORCE", 0), ("TAKEOVER", 1)])
+async def test_a_replica_replaces_its_dead_primary_which_then_follows_it(site, order, restarts):
+    other, primary, replica = await start_shards(site)
+    shard_id = await primary.run("CLUSTER MYSHARDID")
+    old_id = await lose_file(replica, dead=primary)
+    for _ in range(restarts):
+        await site.sleep(1)
+        await replica.stop()
+        await replica.boot()
+    await meet(replica, other)
+    await lists(replica, "cluster_failover_stuck", "no replica has taken over", "CLUSTER FAILOVER FORCE")
+    assert "never had the data" not in replica.log()
+    assert await other.reply("FT.SEARCH i word NOCONTENT", within_s=30) != [0]
+
+    await replica.run(f"CLUSTER FAILOVER {order}")
+    await replica.repeat("HGET a t", "word")
+    assert await replica.run("HSET a u new", "CLUSTER MYSHARDID") == shard_id
+    await other.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
+    await primary.boot()
+    await primary.shows(role="slave", master_link_status="up")
+    assert await primary.run("READONLY", "HGET a u") == b"new"
+    await forget(site, old_id)
+
+
+async def test_a_replica_of_a_primary_without_a_slot_record_returns_to_its_shard(site):
+    with patch.object(Ownership, "write"):  # as in Redis
+        other, primary, replica = await start_shards(site)
+        shard_id = await primary.run("CLUSTER MYSHARDID")
+        await replica.stop()
+    primary.kill()
+    (replica.folder / "nodes.conf").unlink()
+    await replica.boot()
+    await meet(replica, other)
+    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    assert await replica.replies("CLUSTER MYSHARDID", "HGET a t") == [shard_id, b"word"]
+
+
+async def test_a_member_of_a_synchronous_group_replaces_its_dead_primary(site):
+    other, _, primary, *_, replica = await site.start_cluster(1, 1, 1, **SETTINGS, min_sync_replicas=1)
+    await primary.repeat("SET a 1")
+    await lose_file(replica, dead=primary)
+    await meet(replica, other)
+    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await primary.boot()
+    await primary.shows(role="slave", master_link_status="up")
+    await replica.repeat("INCR a", "^2$", within_s=20)
+
+
+@ends_healthy
+async def test_a_replica_follows_its_running_primary_and_saves_what_was_written_to_it(site):
+    other, primary, replica = await start_shards(site)
+    old_id = await lose_file(replica)
+    await replica.repeat("HSET a alone written", "1")
+    await meet(replica, other)
+    await replica.shows(master_link_status="up", master_host=primary.host)
+    assert await replica.run("READONLY", "HKEYS a") == [b"t"]
+    await replica.settle()
+    assert any(b"written" in path.read_bytes() for path in replica.folder.glob("dump.rdb.*"))
+    await forget(site, old_id)
+
+
+async def test_a_replica_goes_on_with_the_import_of_its_dead_primary(site):
+    other, primary, replica = await start_shards(site)
+    await other.run("SET b moved")
+    await primary.run(f"CLUSTER SETSLOT 3300 IMPORTING {other.node_id()}")
+    await other.run(f"CLUSTER SETSLOT 3300 MIGRATING {primary.node_id()}", f"MIGRATE {primary.host} 6379 b 0 1000")
+    await replica.repeat("DBSIZE", "2")
+    await lose_file(replica, dead=primary)
+    await meet(replica, other)
+    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await other.repeat("GET b", f"ASK 3300 {replica.host}")
+    assert await replica.run("ASKING", "GET b") == b"moved"
+
+
+async def test_a_copy_with_keys_of_further_slots_stays_a_primary(site):
+    other, _, replica = await start_shards(site)
+    await lose_file(replica)
+    await replica.run("CLUSTER ADDSLOTS 3300")
+    await replica.repeat("SET b only-here")
+    await replica.run(f"CLUSTER MEET {other.host} 6379")
+    await site.sleep(5)
+    assert replica.is_primary
+    assert await replica.run("CLUSTER GETKEYSINSLOT 3300 5") == [b"b"]
+
+
+async def test_the_backups_of_all_shards_form_a_new_cluster(site):
+    first, second = await site.start_cluster(0, 0, **SETTINGS)
+    await first.run("SET b 1")
+    await second.run("SET a 2")
+    for node in (first, second):
+        await node.stop()
+        (node.folder / "nodes.conf").unlink()
+    for node in (first, second):
+        await node.boot()
+    await first.run(f"CLUSTER MEET {second.host} 6379")
+    await site.sleep(5)
+    assert (await first.run("GET b"), await second.run("GET a")) == (b"1", b"2")
