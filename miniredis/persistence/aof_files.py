@@ -24,7 +24,7 @@ from miniredis.formats.manifest import (
     parse_manifest,
 )
 from miniredis.persistence import remedies
-from miniredis.persistence.loading import LoadedFile, LoadError, inaccessible
+from miniredis.persistence.loading import Inaccessible, LoadedFile, LoadError, inaccessible
 from miniredis.persistence.log_state import LogOnDisk, Rereader, fingerprint
 from miniredis.persistence.lost_manifest import LogFolder, keep_spare
 
@@ -54,6 +54,10 @@ class AofFiles:
         #: The directory whose data has been loaded, or was written by this server, and its state at that time.
         self._known_folder: str = ""
         self._known_state: bytes = b""
+        #: After a failed commit: the state before it, which the next manifest continues.
+        self._uncommitted_state: bytes = b""
+        #: The identities of the manifest and the increments stand in for the state if the files could not be read.
+        self._known_identities: dict[str, tuple[int, int, int, int]] = {}
         #: None if no other server can use the directory, as in simulations.
         self.lock: LogLock | None = None
         #: The names of the segments that this server reads, whether or not the manifest lists them.
@@ -148,18 +152,37 @@ class AofFiles:
 
     def note_known(self) -> None:
         """Mark the files as loaded or written by this server, so that newer ones may replace them."""
-        self._known_folder = ""
+        self._known_folder, self._known_state, self._uncommitted_state, self._known_identities = "", b"", b"", {}
         with suppress(OSError):
-            self._known_folder, self._known_state = self.folder(), self.on_disk().state()
+            try:
+                self._known_state = self.on_disk().state()
+            except OSError:
+                if self.manifest.is_empty():
+                    return
+                paths = [self.manifest_path(), *[self.path(entry.name) for entry in self.manifest.increments]]
+                self._known_identities = {path: self.disk.identity(path) for path in paths}
+            self._known_folder = self.folder()
+
+    def note_failed_commit(self) -> None:
+        """The manifest may have been replaced all the same, but the server goes on with the earlier one."""
+        earlier = self._uncommitted_state or self._known_state
+        self.note_known()
+        self._uncommitted_state = earlier
 
     def is_known(self) -> bool:
         """Whether the files are as they were at `note_known`.  Raises OSError."""
-        return self._known_folder == self.folder() and self.on_disk().state() == self._known_state
+        if self._known_folder != self.folder():
+            return False
+        if identities := self._known_identities:
+            return all(self.disk.exists(path) and self.disk.identity(path) == identities[path] for path in identities)
+        return self.on_disk().state() == self._known_state
 
     def is_continued_in(self, path: str) -> bool:
         """Whether the files have only grown since `note_known`, and include this one.  Raises OSError."""
         log = self.on_disk()
-        return log.has_file(path) and (not self._known_folder or log.has_passed(self._known_state))
+        is_unread = not self._known_folder or bool(self._known_identities)
+        states = self._known_state, self._uncommitted_state
+        return log.has_file(path) and (is_unread or any(map(log.has_passed, states)))
 
     def lacks_closed_file(self) -> bool:
         """Whether an earlier increment is missing, or a segment that only the next start will read."""
@@ -199,14 +222,18 @@ class AofFiles:
     def adopt(self) -> str:
         """Prepare the directory for new files: use its manifest, or rename it if its data was never loaded.
 
-        Returns the new name of a renamed directory, or an empty string.  Raises OSError if neither is possible.
+        Returns the new name of a renamed directory, or an empty string.  Raises OSError if neither is possible, and
+        Inaccessible if the server's own files cannot be read now.
         """
         self.manifest = Manifest()
         if self.disk.exists(self.manifest_path()):
-            with suppress(LoadError):
+            try:
                 self.open()
                 if self.manifest.is_empty() or self.is_known():
                     return ""
+            except LoadError as problem:
+                if isinstance(problem, Inaccessible) and self.is_known():
+                    raise
         elif all(_is_temporary(name) or self._is_empty(name) for name in self._strays()):
             return ""
         return self.set_aside()

@@ -66,13 +66,17 @@ class LoadError(Exception):
     """The data cannot be loaded; the message is written to the log."""
 
 
+class Inaccessible(LoadError):
+    """The system has failed or refused; the files themselves may be right."""
+
+
 def inaccessible(problem: OSError, path: str) -> LoadError:
     """The refusal for an error of the system; `path` stands in if the error names no file."""
     path = problem.filename or path
     if isinstance(problem, NewerFormat):
         return LoadError(f"{path}: {problem}")
     remedy = "Make room on its disk" if problem.errno in (errno.ENOSPC, errno.EDQUOT) else remedies.inaccessible(path)
-    return LoadError(remedies.explained(f"{path}: {problem.strerror}", remedy))
+    return Inaccessible(remedies.explained(f"{path}: {problem.strerror}", remedy))
 
 
 def warn_of_lost_pages(engine: Engine, keys: list[bytes]) -> None:

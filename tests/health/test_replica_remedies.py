@@ -1,3 +1,5 @@
+import pytest
+
 from health.mistakes import (
     PASSWORDS,
     PRIVATE,
@@ -270,3 +272,24 @@ async def test_an_old_replica_cannot_load_fields_that_expire(site):
     await lists(primary, "old_replica", "remove the expiries of fields")
     await primary.run("HPERSIST private FIELDS 1 f")
     (await ask_for_snapshot()).send("REPLCONF ACK 0")
+
+
+@ends_healthy
+@pytest.mark.parametrize("spared_reads", range(5))
+async def test_a_replica_knows_its_own_log_although_reads_fail_in_a_full_sync(site, spared_reads):
+    primary, replica = await site.start(), await site.start(appendonly="yes", repl_diskless_load="swapdb")
+    await primary.run("SET a 1")
+    await replica.run("SET old 1")
+    replica.disk.failing, replica.disk.spared_calls = {"read": 1}, spared_reads
+    replica.disk.fails_while = lambda: "receiving" in replica.log()
+    await replica.run(f"REPLICAOF {primary.host} 6379")
+    await replica.shows(master_link_status="up")
+    replica.disk.heal()
+    await mended(site)
+    await replica.settle()
+    assert "nobody has read" not in replica.log()
+    primary.kill()
+    replica.kill()
+    await replica.boot()
+    assert await replica.run("KEYS *") == [b"a"]
+    await replica.run("REPLICAOF NO ONE")

@@ -140,3 +140,18 @@ async def test_a_user_line_replaces_the_password_of_a_file(site):
     server.lines = ["user default on password-file=word ~* +@all"]
     await server.boot()
     await server.connect("AUTH private")
+
+
+@ends_healthy
+async def test_a_rewrite_is_repeated_after_its_manifest_was_put_in_place_but_not_synced(site):
+    server = await site.start(appendonly="yes")
+    await server.run("SET a 1")
+    manifest = server.folder / "appendonlydir" / "appendonly.aof.manifest"
+    server.disk.failing = {"sync": 1}
+    server.disk.fails_while = lambda: not server.disk.failures and ".2.base" in manifest.read_text()
+    await server.run("BGREWRITEAOF")
+    await lists(server, "log_rewrite", "BGREWRITEAOF")
+    await server.run("BGREWRITEAOF")
+    await server.settle()
+    await server.run("SET a 2")
+    assert "another program" not in server.log()
