@@ -74,6 +74,7 @@ class Persistence:
         engine.config.on_change("dir", self._dir_changed)  # first: the others may use the new directory
         engine.config.follow(["appendonly"], self._appendonly_changed)
         engine.config.follow(["hot-memory", "maxdisk"], self._limits_changed)
+        engine.config.follow(["maxmemory", "maxmemory-policy"], self.checkpoints.room.outdate)
         engine.config.follow(["stop-writes-on-bgsave-error", "save", "hot-memory", "maxdisk"], self._check_snapshots)
         engine.config.on_change("save", self._save_points_changed)
         engine.config.follow(["appendfsync"], self.live.pause_for_first_base)

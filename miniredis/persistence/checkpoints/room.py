@@ -114,7 +114,7 @@ class Room(RoomPolicy):
         return now
 
     def outdate(self) -> None:
-        """Note a change of the data that no command has made, such as a load of segments."""
+        """Note a change that no write has made, such as a load of segments or another policy."""
         self._updated_at = -1
 
     def update_if_changed(self) -> Figures:

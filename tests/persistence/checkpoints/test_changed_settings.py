@@ -37,3 +37,11 @@ def test_a_failed_snapshot_refuses_writes_only_while_save_points_apply(begin):
     server.client().run("CONFIG SET hot-memory 1mb")
     server.poll()
     assert server.client().run("SET a 1") == b"+OK\r\n"
+
+
+async def test_the_first_write_without_eviction_is_refused_if_changes_have_passed_maxdisk(site):
+    server, random = await site.start(appendonly="yes", maxdisk=80_000, maxmemory_policy="allkeys-random"), Random(0)
+    await server.run(["SET", "a", random.randbytes(78_000)], "BGREWRITEAOF")
+    await server.settle()
+    client = await server.connect(["SET", "b", random.randbytes(4000)], "PING")
+    assert b"OOM" in (await client.replies("CONFIG SET maxmemory-policy noeviction", "SET c 1"))[1]
