@@ -92,6 +92,9 @@ class MemoryReplication(Replication):
     def heard_ms(self) -> int:
         return self.heard
 
+    def left_shard(self) -> bytes:
+        return b""
+
     def replication_id(self) -> bytes:
         return b"0" * 40
 
