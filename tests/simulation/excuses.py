@@ -147,6 +147,12 @@ def _was_idle(case: Case) -> bool:
     return timeout_s > 0 and case.site.world.now - times[-1] > timeout_s
 
 
+@proves(rb"^ERR AUTH <password> called without any password")
+def _a_node_lacked_the_first_password(case: Case) -> bool:
+    lacking = [each for machine in case.site.machines for each in machine.conditions.since(case.since_s)]
+    return case.asks_shards() and any(each.is_running and not each.password for each in lacking)
+
+
 @proves(rb"^(NOAUTH|WRONGPASS|ERR Another node requires a password)")
 def _password_differed(case: Case) -> bool:
     if case.asks_shards():
