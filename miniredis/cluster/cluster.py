@@ -86,6 +86,7 @@ class Cluster(LocalNode):
         add_figures(self, self.migrations)
         if engine.role.replication is not None:
             engine.role.replication.cluster_node_id = lambda: self.view.myself.id
+            engine.role.replication.cluster_primary_id = lambda: self.view.myself.head().id
             engine.role.replication.cluster_shard_ids = self._shard_ids
             engine.role.replication.is_spare_node = lambda: not self.view.myself.slots
 

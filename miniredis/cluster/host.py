@@ -140,14 +140,8 @@ class EngineEnvironment(Environment):
         pause = self.engine.pause
         return (pause.is_on() and pause.reason == FOR_SLOT_MIGRATION) or self.record.slots(Kind.OFFER) != 0
 
-    def is_new_primary(self) -> bool:
-        """Whether this primary has neither an epoch nor replicas, as after a start without nodes.conf."""
-        myself = self.view.myself if self.view is not None else None
-        return myself is not None and myself.is_primary and not (myself.config_epoch or myself.replicas)
-
     def has_slot_record(self) -> bool:
-        """For a new primary, the record of any shard counts: it may return there (ownership/former_shard.py)."""
-        record = self.stored_record() if self.is_new_primary() else self.record
+        record = self.record
         return bool(record.owned or record.transfers or record.copies & ~record.given)
 
     def only_keeps_keys(self, slot: int) -> bool:
@@ -283,6 +277,10 @@ class EngineEnvironment(Environment):
 
     def lacks_data(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
+
+    def left_shard(self) -> tuple[bytes, bytes]:
+        replication = self.engine.role.replication
+        return (b"", b"") if replication is None else replication.left_shard()
 
     def change_shard(self, shard_id: bytes) -> None:
         if self.engine.role.replication is not None and self.view is not None:

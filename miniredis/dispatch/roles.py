@@ -63,6 +63,8 @@ class Replication:
         self.on_acknowledged: list[Callable[[], None]] = []
         #: Returns the ID of this server's cluster node; empty outside of a cluster.
         self.cluster_node_id: Callable[[], bytes] = _no_node
+        #: Returns the ID of the primary of its shard, which may be the same.
+        self.cluster_primary_id: Callable[[], bytes] = _no_node
         #: Returns the shard IDs of this node and of its primary, which can differ for a while; none outside a cluster.
         self.cluster_shard_ids: Callable[[], list[bytes]] = list
         #: Returns whether this server is a cluster node without slots.
@@ -102,8 +104,8 @@ class Replication:
         """The data of the next primary may replace ours, even in a min-sync-replicas group."""
         raise NotImplementedError
 
-    def left_shard(self) -> bytes:
-        """The ID of the shard whose data this node still has, if that is not its present shard; else empty."""
+    def left_shard(self) -> tuple[bytes, bytes]:
+        """If this node has the data of another shard than its own: the IDs of that shard and its primary, or empty."""
         raise NotImplementedError
 
     def may_have_last_copy(self) -> bool:

@@ -92,8 +92,8 @@ class MemoryReplication(Replication):
     def heard_ms(self) -> int:
         return self.heard
 
-    def left_shard(self) -> bytes:
-        return b""
+    def left_shard(self) -> tuple[bytes, bytes]:
+        return b"", b""
 
     def replication_id(self) -> bytes:
         return b"0" * 40

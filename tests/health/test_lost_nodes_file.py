@@ -83,8 +83,10 @@ async def test_a_replica_of_a_primary_without_a_slot_record_returns_to_its_shard
     assert await replica.replies("CLUSTER MYSHARDID", "HGET a t") == [shard_id, b"word"]
 
 
-async def test_a_member_of_a_synchronous_group_replaces_its_dead_primary(site):
-    other, _, primary, *_, replica = await site.start_cluster(1, 1, 1, **SETTINGS, min_sync_replicas=1)
+@pytest.mark.parametrize("migrates", ["yes", "no"])
+async def test_a_member_of_a_synchronous_group_replaces_its_dead_primary(site, migrates):
+    settings = SETTINGS | {"min_sync_replicas": 1, "cluster_allow_replica_migration": migrates}
+    other, _, primary, *_, replica = await site.start_cluster(1, 1, 1, **settings)
     await primary.repeat("SET a 1")
     await lose_file(replica, dead=primary)
     await meet(replica, other)
@@ -94,17 +96,39 @@ async def test_a_member_of_a_synchronous_group_replaces_its_dead_primary(site):
     await replica.repeat("INCR a", "^2$", within_s=20)
 
 
-@ends_healthy
-async def test_a_replica_follows_its_running_primary_and_saves_what_was_written_to_it(site):
+async def test_what_was_written_to_the_node_alone_is_saved_before_the_primary_returns(site):
     other, primary, replica = await start_shards(site)
-    old_id = await lose_file(replica)
+    await lose_file(replica, dead=primary)
     await replica.repeat("HSET a alone written", "1")
     await meet(replica, other)
-    await replica.shows(master_link_status="up", master_host=primary.host)
+    await primary.boot()
+    await replica.shows(master_link_status="up")
     assert await replica.run("READONLY", "HKEYS a") == [b"t"]
     await replica.settle()
     assert any(b"written" in path.read_bytes() for path in replica.folder.glob("dump.rdb.*"))
-    await forget(site, old_id)
+
+
+async def test_a_backup_keeps_its_keys_beside_its_running_primary_also_if_that_dies_later(site):
+    other, primary, replica = await start_shards(site)
+    await lose_file(replica)
+    await replica.run(f"CLUSTER MEET {other.host} 6379")
+    await lists(replica, "cluster_slot_open", "importing")
+    await replica.stop()
+    primary.kill()
+    await replica.boot()
+    await site.sleep(5)
+    assert replica.is_primary
+    assert await replica.run("CLUSTER GETKEYSINSLOT 15495 5") == [b"a"]
+
+
+async def test_a_backup_of_another_cluster_does_not_follow_the_dead_owner_of_its_slots(site):
+    _, _, foreign = await start_shards(site)
+    await lose_file(foreign)
+    other, _, dead = await site.start_cluster(0, 0, 0, **SETTINGS)
+    dead.kill()
+    await foreign.run(f"CLUSTER MEET {other.host} 6379")
+    await site.sleep(5)
+    assert foreign.is_primary
 
 
 async def test_a_replica_goes_on_with_the_import_of_its_dead_primary(site):
@@ -121,8 +145,8 @@ async def test_a_replica_goes_on_with_the_import_of_its_dead_primary(site):
 
 
 async def test_a_copy_with_keys_of_further_slots_stays_a_primary(site):
-    other, _, replica = await start_shards(site)
-    await lose_file(replica)
+    other, primary, replica = await start_shards(site)
+    await lose_file(replica, dead=primary)
     await replica.run("CLUSTER ADDSLOTS 3300")
     await replica.repeat("SET b only-here")
     await replica.run(f"CLUSTER MEET {other.host} 6379")

@@ -1,9 +1,12 @@
-"""Returns a node that has lost its nodes.conf to the shard whose data it has.
+"""Returns a node that has lost its nodes.conf to the shard of its data, if that shard has lost its primary.
 
 Such a node starts as the primary of a new shard, and claims the slots of its keys in epoch 0.  That is right for a
-restored backup, and for a copy that runs alone.  If it meets its old cluster, another node has a better claim, and it
-becomes a replica of that node, as in Redis.  It needs the ID and the slot record of its old shard for that: otherwise
-its data would not count in a failover or a query, and the old primary would not follow it after a takeover.
+restored backup, and for a copy that runs alone.  But if it meets its old cluster, and the primary that its files name
+is dead, it may have the last copy of the data.  It then becomes a replica of that primary, as in Redis, with the ID
+and the slot record of the old shard.  Without these, its data would not count in a failover or a query, and the old
+primary would not follow it after a takeover.
+
+If the primary runs, the node keeps its keys like any primary that yields slots (rule 10 of ownership.py).
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.cluster.host import RECORD_NOTE
+from miniredis.cluster.ownership.orphans import UNREACHABLE
 from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.ownership.record import Kind, SlotRecord, parse_record
 from miniredis.cluster.protocol.node import ClusterNode
@@ -28,38 +32,32 @@ class FormerShard:
 
     def tick(self) -> None:
         """This must run before `Ownership.tick`, which writes the record of the new shard."""
-        world = self.world
-        if not world.is_new_primary() or (former := self._former()).shard_id in (b"", self.view.myself.shard_id):
+        world, myself = self.world, self.view.myself
+        shard_id, primary_id = world.left_shard()
+        primary = self.view.find(primary_id)
+        is_new = myself.is_primary and not myself.config_epoch and not myself.replicas
+        if not (primary_id and is_new) or (primary is not None and primary.heard_ms):
             self._put(FORMER_NOTE, b"")
-        elif (owner := self._owner_of(former)) is None:
+            return
+        text = world.notes.texts.get(FORMER_NOTE) or world.notes.texts.get(RECORD_NOTE)
+        # A primary of Redis or Valkey sends no record.
+        former = parse_record(text) if text else SlotRecord(shard_id, owned=world.used_mask())
+        if former.shard_id != shard_id:
+            return
+        if primary is None or not self._is_needed_by(primary, former):
             self._put(FORMER_NOTE, former.encode())
-        else:
-            world.log("notice", f"This node has data of the shard of {owner.id.decode()}, and becomes its replica")
-            world.engine.storage.keep_copy()  # clients may have written to this node meanwhile
-            self._put(RECORD_NOTE, former.encode() if former.history else b"")
-            self._put(FORMER_NOTE, b"")
-            owner.shard_id = former.shard_id
-            self.ownership.participant.follow(owner)
+            return
+        world.log("notice", f"This node has the data of {primary_id.decode()}, which is dead: it becomes its replica")
+        world.engine.storage.keep_copy()  # clients may have written to this node meanwhile
+        self._put(RECORD_NOTE, former.encode() if former.history else b"")
+        self._put(FORMER_NOTE, b"")
+        self.ownership.participant.follow(primary)
 
-    def _former(self) -> SlotRecord:
-        """The record that the node has started with."""
-        texts, replication = self.world.notes.texts, self.world.engine.role.replication
-        if text := texts.get(FORMER_NOTE) or texts.get(RECORD_NOTE):
-            return parse_record(text)
-        # A primary of Redis or Valkey sends no record, but the files of its replica name the shard.
-        return SlotRecord(replication.left_shard() if replication else b"", owned=self.world.used_mask())
-
-    def _owner_of(self, former: SlotRecord) -> ClusterNode | None:
-        """The primary of the record's shard, if it has our slots, and we have no keys of another shard."""
+    def _is_needed_by(self, primary: ClusterNode, former: SlotRecord) -> bool:
+        """Whether the primary is dead and still has the record's slots, and we have no keys of other slots."""
+        is_dead = primary.link_failure or primary.flags & UNREACHABLE
         known = former.owned | former.copies | former.slots(Kind.IMPORTING)
-        for node in self.view.primaries():
-            shared = (mask_of(node.ranges) & former.owned).bit_count()
-            # Only a node itself tells its shard ID, so a dead one is recognised by its slots.
-            is_unknown = node.shard_id == node.id and not node.heard_ms
-            is_of_shard = 2 * shared > former.owned.bit_count() if is_unknown else node.shard_id == former.shard_id
-            if is_of_shard and shared and not self.world.used_mask() & ~known:
-                return node
-        return None
+        return bool(is_dead and mask_of(primary.ranges) & former.owned and not self.world.used_mask() & ~known)
 
     def _put(self, name: bytes, text: bytes) -> None:
         if self.world.notes.texts.get(name, b"") != text and self.ownership.is_leading():

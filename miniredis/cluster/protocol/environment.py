@@ -85,6 +85,10 @@ class Environment:
     def leave_shard(self) -> None:
         """Our data will no longer be that of our shard."""
 
+    def left_shard(self) -> tuple[bytes, bytes]:
+        """If our files are of another shard than ours: the IDs of that shard and of its primary; else empty ones."""
+        return b"", b""
+
     def change_shard(self, shard_id: bytes) -> None:
         """The data of the next primary may replace ours, although it is of another min-sync-replicas group."""
 

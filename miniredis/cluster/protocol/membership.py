@@ -272,6 +272,9 @@ class Membership:
     def _add(self, entry: Gossip, now_ms: int) -> None:
         node = ClusterNode(entry.node_id, entry.flags & (PRIMARY | REPLICA) or PRIMARY, now_ms)
         node.ip, node.port, node.tls_port, node.bus_port = entry.ip, entry.port, entry.tls_port, entry.bus_port
+        shard_id, primary_id = self.view.world.left_shard()
+        if node.id == primary_id:  # gossip has no shard IDs, and this node may be dead
+            node.shard_id = shard_id
         if now_ms < self.meets_all_until_ms:
             node.flags |= MEET
         self.view.add(node)
