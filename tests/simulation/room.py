@@ -184,7 +184,9 @@ class Room:
         estimate = store.account.data() if store.misses > self._reads else math.inf
         self._check_growth(commands, session)
         is_limited = config.int("maxdisk") and config.string("maxmemory-policy") == "noeviction"
-        if self._is_adding and is_limited and not all(map(_is_move, [c for c in commands if c.flags & DENYOOM])):
+        # HIMPORT PREPARE and SUBSCRIBE take memory, but they are no writes and take nothing of the disk.
+        growing = [each for each in commands if each.flags & DENYOOM and each.flags & WRITE]
+        if self._is_adding and is_limited and not all(map(_is_move, growing)):
             data = min(estimate, int(self.machine.info("persistence").get("disk_data_bytes", 0)))
             is_within = data - data // 256 <= self._limit("maxdisk", self._may_use_reserve) + KEY_BYTES // 4
             self.world.require(is_within, f"{self.machine} lets a producer use the reserve, or a worker pass it")
