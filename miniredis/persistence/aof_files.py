@@ -51,13 +51,13 @@ class AofFiles:
         self._base_sequence: int = 0
         #: The least sequence of a new increment.  See `keep_linked`.
         self._least_increment: int = 1
-        #: The directory whose data has been loaded, or was written by this server, and its state at that time.
+        #: The directory whose data has been loaded, or was written by this server, and its state then, if readable.
         self._known_folder: str = ""
-        self._known_state: bytes = b""
+        self._known_state: bytes | None = None
         #: After a failed commit: the state before it, which the next manifest continues.
         self._uncommitted_state: bytes = b""
-        #: The identities of the manifest and the increments stand in for the state if the files could not be read.
-        self._known_identities: dict[str, tuple[int, int, int, int]] = {}
+        #: The identities of the manifest and the increments stand in for the state if the files cannot be read.
+        self._known_identities: list[tuple[int, int, int, int]] = []
         #: None if no other server can use the directory, as in simulations.
         self.lock: LogLock | None = None
         #: The names of the segments that this server reads, whether or not the manifest lists them.
@@ -152,20 +152,21 @@ class AofFiles:
 
     def note_known(self) -> None:
         """Mark the files as loaded or written by this server, so that newer ones may replace them."""
-        self._known_folder, self._known_state, self._uncommitted_state, self._known_identities = "", b"", b"", {}
+        self._known_folder, self._known_state, self._uncommitted_state = self.folder(), None, b""
+        self._known_identities = self._identities()
         with suppress(OSError):
-            try:
-                self._known_state = self.on_disk().state()
-            except OSError:
-                if self.manifest.is_empty():
-                    return
-                paths = [self.manifest_path(), *[self.path(entry.name) for entry in self.manifest.increments]]
-                self._known_identities = {path: self.disk.identity(path) for path in paths}
-            self._known_folder = self.folder()
+            self._known_state = self.on_disk().state()
+
+    def _identities(self) -> list[tuple[int, int, int, int]]:
+        """Those of the manifest and of its increments; none if that is empty, or if a file is missing."""
+        paths = [self.manifest_path(), *[self.path(entry.name) for entry in self.manifest.increments]]
+        with suppress(OSError):
+            return [] if self.manifest.is_empty() else [self.disk.identity(path) for path in paths]
+        return []
 
     def note_failed_commit(self) -> None:
         """The manifest may have been replaced all the same, but the server goes on with the earlier one."""
-        earlier = self._uncommitted_state or self._known_state
+        earlier = self._uncommitted_state or self._known_state or b""
         self.note_known()
         self._uncommitted_state = earlier
 
@@ -173,16 +174,19 @@ class AofFiles:
         """Whether the files are as they were at `note_known`.  Raises OSError."""
         if self._known_folder != self.folder():
             return False
-        if identities := self._known_identities:
-            return all(self.disk.exists(path) and self.disk.identity(path) == identities[path] for path in identities)
-        return self.on_disk().state() == self._known_state
+        is_untouched = bool(self._known_identities) and self._known_identities == self._identities()
+        try:
+            return is_untouched if self._known_state is None else self.on_disk().state() == self._known_state
+        except OSError:
+            if is_untouched:
+                return True
+            raise
 
     def is_continued_in(self, path: str) -> bool:
         """Whether the files have only grown since `note_known`, and include this one.  Raises OSError."""
         log = self.on_disk()
-        is_unread = not self._known_folder or bool(self._known_identities)
-        states = self._known_state, self._uncommitted_state
-        return log.has_file(path) and (is_unread or any(map(log.has_passed, states)))
+        known = self._known_state
+        return log.has_file(path) and (known is None or any(map(log.has_passed, (known, self._uncommitted_state))))
 
     def lacks_closed_file(self) -> bool:
         """Whether an earlier increment is missing, or a segment that only the next start will read."""
@@ -222,18 +226,21 @@ class AofFiles:
     def adopt(self) -> str:
         """Prepare the directory for new files: use its manifest, or rename it if its data was never loaded.
 
-        Returns the new name of a renamed directory, or an empty string.  Raises OSError if neither is possible, and
-        Inaccessible if the server's own files cannot be read now.
+        Returns the new name of a renamed directory, or an empty string.  Raises OSError if neither is possible.
         """
-        self.manifest = Manifest()
+        earlier, self.manifest = self.manifest, Manifest()
         if self.disk.exists(self.manifest_path()):
             try:
                 self.open()
                 if self.manifest.is_empty() or self.is_known():
                     return ""
             except LoadError as problem:
-                if isinstance(problem, Inaccessible) and self.is_known():
-                    raise
+                # The server need not read its own manifest, unless its last write of that has failed.
+                is_written = self._written is None or self._written[1].files() == earlier.files()
+                if isinstance(problem, Inaccessible) and is_written and not earlier.is_empty():
+                    self.manifest = earlier
+                    if self.is_known():
+                        return ""
         elif all(_is_temporary(name) or self._is_empty(name) for name in self._strays()):
             return ""
         return self.set_aside()
