@@ -207,3 +207,13 @@ def test_members_of_a_release_without_trials_count(world, monkeypatch: pytest.Mo
     monkeypatch.setattr(peers, "parse_testimony", lambda text: parse(b" ".join(text.split()[:8])))
     servers = until_healthy(formed(world, 3))
     fail_over(servers[:1], *servers[1:])
+
+
+def test_a_new_primary_misses_nobody_who_was_replaced_at_the_same_address(world):
+    primary, dead = formed(world, 2)
+    dead.crash()
+    new = attach(primary, 7002)
+    world.run_until(lambda: new.info("sync_voters").count(",") == 2)
+    fail_over([], new, primary)
+    world.run(3)
+    assert {health(each) for each in (new, primary)} == {(0, "")}
