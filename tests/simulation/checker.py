@@ -335,7 +335,7 @@ class Checker:
         plain, name = self.plain, command.full_name
         self._follow_unblocked()
         places = [(own.context.db.index, call.argv[at]) for at in command.key_positions(call.argv)]
-        with self.mirror.without_expired_items(places if command.flags & WRITE else []):
+        with self.mirror.without_expired_items(places if command.flags & WRITE else [], command.group == "hash"):
             reply = plain.repeat(own, call)
             request.has_changed = plain.engine.effects.dirty != plain.dirty and not isinstance(reply, ReplyError)
         self._enter(request, plain.calls, plain.has_written())

@@ -163,15 +163,17 @@ class Mirror:
                 self.copies += 1
 
     @contextmanager
-    def without_expired_items(self, places: list):
+    def without_expired_items(self, places: list, reads_fields: bool):
         """A write must treat an expired key or field as an absent one.
 
         The plain engine has the server's code for that, so it deletes them by reads before it repeats the write.
+        As in Redis, a hash whose fields have all expired is still a key for commands that read no fields.
         """
         now_ms, before = self.engine.keyspace.clock.now_ms, {}
         for place in [each for each in places if self.site.area_of(each) in self.promises.trails]:
+            stays = not reads_fields and all(expiry != end < now_ms for end, expiry, _ in self.state(place))
             for end, expiry, content in sorted(self.state(place), key=lambda fact: fact[0]):
-                if end < now_ms:
+                if end < now_ms and not stays:
                     before[place] = None
                     read = [b"EXISTS", place[1]] if end == expiry else [b"HEXISTS", place[1], content[1]]
                     self.plain.ask(read, place[0])
