@@ -31,6 +31,6 @@
     ownership          writes the `record`, and has the argument why a handover loses no write; `inquiries` asks other
                        shards for theirs; `orders`: SETSLOT; `held_slots`: commands that wait meanwhile
     orphans            finds an owner for slots that an old record has forgotten
-    former_shard       returns a node that has lost its nodes.conf to its shard
+    former_shard       lets a node that has lost its nodes.conf replace its dead primary
     formats/notes      carries the record and the versions of indexes in logs and snapshots
 """

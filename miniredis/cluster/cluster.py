@@ -12,7 +12,6 @@ from miniredis.cluster.host import EngineEnvironment, settings_of
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.import_tasks import ImportTasks
 from miniredis.cluster.migration.slot_migration import Migrations
-from miniredis.cluster.ownership.former_shard import FormerShard
 from miniredis.cluster.ownership.inquiries import RECORD_OPTION, Inquiries
 from miniredis.cluster.ownership.orders import Orders
 from miniredis.cluster.ownership.orphans import Orphans
@@ -64,7 +63,7 @@ class Cluster(LocalNode):
         self.inquiries = Inquiries(self.ownership)
         world.on_tick += [
             self.migrations.tick,
-            FormerShard(self.ownership).tick,
+            self.former_shard.tick,
             self.ownership.tick,
             self.inquiries.tick,
         ]

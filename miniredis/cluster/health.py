@@ -73,6 +73,7 @@ class ClusterHealth:
         self.view = node.view
         self.world = node.world
         self.election = node.participant.election
+        self.former_shard = node.former_shard
         #: By their address: the handshakes that were given up, and when.
         self._failed_meetings: dict[str, tuple[ClusterNode, int]] = {}
         #: For each open slot: the best progress of its move in keys, and when it was reached.
@@ -167,6 +168,11 @@ class ClusterHealth:
         return [node for node in others if not node.flags & UNREACHABLE and not node.is_unsaved]
 
     def has_a_failed_primary_been_replaced(self) -> Iterator[Finding]:
+        if (former := self.former_shard.primary()) is not None and former.flags & UNREACHABLE:
+            cause = f"This node has data of the failed primary {former.id.decode()}, but does not replicate it"
+            order = "FORCE" if len(self._voters()) >= self.view.quorum() else "TAKEOVER"
+            remedy = f"Start that node.  If no replica of it runs, CLUSTER FAILOVER {order} lets this one replace it."
+            yield Finding(NO_TAKEOVER, "", cause, remedy)
         primary, settings = self.view.myself.primary, self.world.settings
         if primary is None or not primary.slots or not primary.flags & (PFAIL | FAIL):
             return
@@ -242,5 +248,6 @@ def _if_gone(node: ClusterNode) -> str:
     if node.slots and node.working_replicas():
         return f"If it is gone for good, send CLUSTER FAILOVER TAKEOVER to one of its replicas, then {forget}."
     if node.slots:
-        return f"If it is gone for good, {forget}, then give its slots to a primary with CLUSTER ADDSLOTSRANGE."
+        give = "give the slots that have no owner to a primary with CLUSTER ADDSLOTSRANGE or redis-cli --cluster fix"
+        return f"If it is gone for good, {forget}, then {give}."
     return f"If it is gone for good, {forget}."

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from miniredis.cluster.host import EngineEnvironment, settings_of
 from miniredis.cluster.migration.node_login import NodeLogin
+from miniredis.cluster.ownership.former_shard import FormerShard
 from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.protocol.nodes_file import load, own_id
 from miniredis.cluster.protocol.participant import Participant
@@ -33,6 +34,7 @@ class LocalNode:
         world.view = self.view
         self.participant = Participant(world, self.view)
         self.ownership = Ownership(world, self.participant)
+        self.former_shard = FormerShard(self.ownership)
         self.login = NodeLogin(engine, self.view)
         self.query_links = SharedLinks(world, self.login)
         self.mailboxes = Mailboxes(engine)

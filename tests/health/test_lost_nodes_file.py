@@ -40,9 +40,9 @@ async def forget(site, node_id):
         await node.reply(f"CLUSTER FORGET {node_id}")  # some have never known it
 
 
-async def meet(node, other):
+async def meet(node, other, order):
     await node.run(f"CLUSTER MEET {other.host} 6379")
-    await node.shows(role="slave")
+    await node.repeat(f"CLUSTER {order}")
 
 
 @ends_healthy
@@ -55,10 +55,10 @@ async def test_a_replica_replaces_its_dead_primary_which_then_follows_it(site, o
         await site.sleep(1)
         await replica.stop()
         await replica.boot()
-    await meet(replica, other)
-    await lists(replica, "cluster_failover_stuck", "no replica has taken over", "CLUSTER FAILOVER FORCE")
-    assert "never had the data" not in replica.log()
-    assert await other.reply("FT.SEARCH i word NOCONTENT", within_s=30) != [0]
+    await replica.run(f"CLUSTER MEET {other.host} 6379")
+    await lists(replica, "cluster_failover_stuck", "data of the failed primary", "CLUSTER FAILOVER FORCE")
+    for asked in (other, replica):
+        assert f"{replica.host}:6379 has keys in them" in str(await asked.reply("FT.SEARCH i word"))
 
     await replica.run(f"CLUSTER FAILOVER {order}")
     await replica.repeat("HGET a t", "word")
@@ -78,8 +78,7 @@ async def test_a_replica_of_a_primary_without_a_slot_record_returns_to_its_shard
     primary.kill()
     (replica.folder / "nodes.conf").unlink()
     await replica.boot()
-    await meet(replica, other)
-    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await meet(replica, other, "FAILOVER TAKEOVER")
     assert await replica.replies("CLUSTER MYSHARDID", "HGET a t") == [shard_id, b"word"]
 
 
@@ -89,8 +88,7 @@ async def test_a_member_of_a_synchronous_group_replaces_its_dead_primary(site, m
     other, _, primary, *_, replica = await site.start_cluster(1, 1, 1, **settings)
     await primary.repeat("SET a 1")
     await lose_file(replica, dead=primary)
-    await meet(replica, other)
-    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await meet(replica, other, "FAILOVER TAKEOVER")
     await primary.boot()
     await primary.shows(role="slave", master_link_status="up")
     await replica.repeat("INCR a", "^2$", within_s=20)
@@ -98,9 +96,11 @@ async def test_a_member_of_a_synchronous_group_replaces_its_dead_primary(site, m
 
 async def test_what_was_written_to_the_node_alone_is_saved_before_the_primary_returns(site):
     other, primary, replica = await start_shards(site)
+    primary_id = primary.node_id()
     await lose_file(replica, dead=primary)
     await replica.repeat("HSET a alone written", "1")
-    await meet(replica, other)
+    await meet(replica, other, f"REPLICATE {primary_id}")
+    await replica.shows(replica_has_data=1)
     await primary.boot()
     await replica.shows(master_link_status="up")
     assert await replica.run("READONLY", "HKEYS a") == [b"t"]
@@ -117,7 +117,7 @@ async def test_a_backup_keeps_its_keys_beside_its_running_primary_also_if_that_d
     primary.kill()
     await replica.boot()
     await site.sleep(5)
-    assert replica.is_primary
+    assert b"to a replica" in await replica.reply("CLUSTER FAILOVER TAKEOVER")
     assert await replica.run("CLUSTER GETKEYSINSLOT 15495 5") == [b"a"]
 
 
@@ -128,7 +128,7 @@ async def test_a_backup_of_another_cluster_does_not_follow_the_dead_owner_of_its
     dead.kill()
     await foreign.run(f"CLUSTER MEET {other.host} 6379")
     await site.sleep(5)
-    assert foreign.is_primary
+    assert b"to a replica" in await foreign.reply("CLUSTER FAILOVER TAKEOVER")
 
 
 async def test_a_replica_goes_on_with_the_import_of_its_dead_primary(site):
@@ -138,8 +138,7 @@ async def test_a_replica_goes_on_with_the_import_of_its_dead_primary(site):
     await other.run(f"CLUSTER SETSLOT 3300 MIGRATING {primary.node_id()}", f"MIGRATE {primary.host} 6379 b 0 1000")
     await replica.repeat("DBSIZE", "2")
     await lose_file(replica, dead=primary)
-    await meet(replica, other)
-    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await meet(replica, other, "FAILOVER TAKEOVER")
     await other.repeat("GET b", f"ASK 3300 {replica.host}")
     assert await replica.run("ASKING", "GET b") == b"moved"
 
@@ -151,7 +150,7 @@ async def test_a_copy_with_keys_of_further_slots_stays_a_primary(site):
     await replica.repeat("SET b only-here")
     await replica.run(f"CLUSTER MEET {other.host} 6379")
     await site.sleep(5)
-    assert replica.is_primary
+    assert b"to a replica" in await replica.reply("CLUSTER FAILOVER TAKEOVER")
     assert await replica.run("CLUSTER GETKEYSINSLOT 3300 5") == [b"b"]
 
 
@@ -167,3 +166,25 @@ async def test_the_backups_of_all_shards_form_a_new_cluster(site):
     await first.run(f"CLUSTER MEET {second.host} 6379")
     await site.sleep(5)
     assert (await first.run("GET b"), await second.run("GET a")) == (b"1", b"2")
+
+
+async def test_a_backup_gets_the_slots_of_a_dead_primary_that_is_forgotten(site):
+    other, primary, replica = await start_shards(site)
+    primary_id = primary.node_id()
+    await lose_file(replica, dead=primary)
+    await replica.run(f"CLUSTER MEET {other.host} 6379")
+    await site.sleep(3)
+    for node in (other, site.machines[1], replica):
+        await node.run(f"CLUSTER FORGET {primary_id}")
+    await replica.repeat("HGET a t", "word")
+
+
+async def test_a_node_that_was_flushed_meanwhile_does_not_have_the_data(site):
+    other, primary, replica = await start_shards(site)
+    primary_id = primary.node_id()
+    await lose_file(replica, dead=primary)
+    await replica.run("FLUSHALL", f"CLUSTER MEET {other.host} 6379")
+    await site.sleep(3)
+    assert "cluster_failover_stuck" not in replica.problems()
+    await replica.run(f"CLUSTER REPLICATE {primary_id}")
+    await replica.shows(replica_has_data=0)

@@ -1,12 +1,12 @@
-"""Returns a node that has lost its nodes.conf to the shard of its data, if that shard has lost its primary.
+"""Lets a node that has lost its nodes.conf return to the shard of its data, to replace that shard's dead primary.
 
-Such a node starts as the primary of a new shard, and claims the slots of its keys in epoch 0.  That is right for a
-restored backup, and for a copy that runs alone.  But if it meets its old cluster, and the primary that its files name
-is dead, it may have the last copy of the data.  It then becomes a replica of that primary, as in Redis, with the ID
-and the slot record of the old shard.  Without these, its data would not count in a failover or a query, and the old
-primary would not follow it after a takeover.
+Such a node starts as the primary of a new shard, and claims the slots of its keys in epoch 0.  If it meets its old
+cluster, it keeps these keys like any primary that loses slots (rules 5 and 10 of ownership.py).  But if the primary
+that its files name is dead, it may have the last copy of the data.  An operator's order then makes it a replica of that
+primary, with the ID and the slot record of the old shard.  Without these, its data would not count in a failover, and
+the old primary would not follow it after a takeover.
 
-If the primary runs, the node keeps its keys like any primary that yields slots (rule 10 of ownership.py).
+Redis needs no order.  But a restored backup looks the same, and its operator may be about to forget the dead primary.
 """
 
 from __future__ import annotations
@@ -14,7 +14,6 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.cluster.host import RECORD_NOTE
-from miniredis.cluster.ownership.orphans import UNREACHABLE
 from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.ownership.record import Kind, SlotRecord, parse_record
 from miniredis.cluster.protocol.node import ClusterNode
@@ -32,32 +31,41 @@ class FormerShard:
 
     def tick(self) -> None:
         """This must run before `Ownership.tick`, which writes the record of the new shard."""
+        former = self._record()
+        self._put(FORMER_NOTE, b"" if former is None else former.encode())
+
+    def _record(self) -> SlotRecord | None:
+        """The record that the node has loaded, until it has heard of that primary, or has got an epoch or replicas."""
         world, myself = self.world, self.view.myself
         shard_id, primary_id = world.left_shard()
-        primary = self.view.find(primary_id)
-        is_new = myself.is_primary and not myself.config_epoch and not myself.replicas
-        if not (primary_id and is_new) or (primary is not None and primary.heard_ms):
-            self._put(FORMER_NOTE, b"")
-            return
+        if not primary_id or myself.is_replica or myself.config_epoch or myself.replicas:
+            return None
+        if (primary := self.view.find(primary_id)) is not None and primary.heard_ms:
+            return None
         text = world.notes.texts.get(FORMER_NOTE) or world.notes.texts.get(RECORD_NOTE)
         # A primary of Redis or Valkey sends no record.
         former = parse_record(text) if text else SlotRecord(shard_id, owned=world.used_mask())
-        if former.shard_id != shard_id:
+        return former if former.shard_id == shard_id else None
+
+    def primary(self) -> ClusterNode | None:
+        """The silent primary that this node could follow: it has the record's slots, and we have keys only of these."""
+        former, node = self._record(), self.view.find(self.world.left_shard()[1])
+        if former is None or node is None or not mask_of(node.ranges) & former.owned:
+            return None
+        used, known = self.world.used_mask(), former.owned | former.copies | former.slots(Kind.IMPORTING)
+        return node if used and not used & ~known else None
+
+    def rejoin(self) -> None:
+        """Become a replica of `primary`, if there is one."""
+        former, primary = self._record(), self.primary()
+        if former is None or primary is None:
             return
-        if primary is None or not self._is_needed_by(primary, former):
-            self._put(FORMER_NOTE, former.encode())
-            return
-        world.log("notice", f"This node has the data of {primary_id.decode()}, which is dead: it becomes its replica")
-        world.engine.storage.keep_copy()  # clients may have written to this node meanwhile
+        self.world.log("notice", f"This node has the data of {primary.id.decode()}, and becomes its replica")
+        self.world.engine.storage.keep_copy()  # clients may have written to this node, and the primary may return
         self._put(RECORD_NOTE, former.encode() if former.history else b"")
         self._put(FORMER_NOTE, b"")
         self.ownership.participant.follow(primary)
-
-    def _is_needed_by(self, primary: ClusterNode, former: SlotRecord) -> bool:
-        """Whether the primary is dead and still has the record's slots, and we have no keys of other slots."""
-        is_dead = primary.link_failure or primary.flags & UNREACHABLE
-        known = former.owned | former.copies | former.slots(Kind.IMPORTING)
-        return bool(is_dead and mask_of(primary.ranges) & former.owned and not self.world.used_mask() & ~known)
+        self.ownership.participant.settle()
 
     def _put(self, name: bytes, text: bytes) -> None:
         if self.world.notes.texts.get(name, b"") != text and self.ownership.is_leading():

@@ -157,11 +157,12 @@ class Share:
 
 
 def has_keys(world: EngineEnvironment, text: bytes) -> bytes:
-    """Whether this node has keys in these slots, apart from hidden copies.  Raises an error reply."""
+    """Whether this node has keys in these slots, unless they are copies or it has yielded them.  Raises an error."""
     if not world.has_begun:
         raise ReplyError(b"LOADING The data is not loaded yet")
+    stale = world.foreign & ~(world.record.owned & ~world.record.copies)
     try:
-        return b"yes" if mask_in(text) & world.used_mask() & ~world.foreign else b"no"
+        return b"yes" if mask_in(text) & world.used_mask() & ~stale else b"no"
     except ValueError:
         raise syntax_error() from None
 
