@@ -40,9 +40,9 @@ async def forget(site, node_id):
         await node.reply(f"CLUSTER FORGET {node_id}")  # some have never known it
 
 
-async def meet(node, other, order):
+async def take_over(node, other):
     await node.run(f"CLUSTER MEET {other.host} 6379")
-    await node.repeat(f"CLUSTER {order}")
+    await node.repeat("CLUSTER FAILOVER TAKEOVER")
 
 
 @ends_healthy
@@ -78,7 +78,7 @@ async def test_a_replica_of_a_primary_without_a_slot_record_returns_to_its_shard
     primary.kill()
     (replica.folder / "nodes.conf").unlink()
     await replica.boot()
-    await meet(replica, other, "FAILOVER TAKEOVER")
+    await take_over(replica, other)
     assert await replica.replies("CLUSTER MYSHARDID", "HGET a t") == [shard_id, b"word"]
 
 
@@ -88,7 +88,7 @@ async def test_a_member_of_a_synchronous_group_replaces_its_dead_primary(site, m
     other, _, primary, *_, replica = await site.start_cluster(1, 1, 1, **settings)
     await primary.repeat("SET a 1")
     await lose_file(replica, dead=primary)
-    await meet(replica, other, "FAILOVER TAKEOVER")
+    await take_over(replica, other)
     await primary.boot()
     await primary.shows(role="slave", master_link_status="up")
     await replica.repeat("INCR a", "^2$", within_s=20)
@@ -96,11 +96,14 @@ async def test_a_member_of_a_synchronous_group_replaces_its_dead_primary(site, m
 
 async def test_what_was_written_to_the_node_alone_is_saved_before_the_primary_returns(site):
     other, primary, replica = await start_shards(site)
-    primary_id = primary.node_id()
     await lose_file(replica, dead=primary)
     await replica.repeat("HSET a alone written", "1")
-    await meet(replica, other, f"REPLICATE {primary_id}")
-    await replica.shows(replica_has_data=1)
+    await replica.run(f"CLUSTER MEET {other.host} 6379")
+    await lists(replica, "cluster_failover_stuck")
+    with site.cut(replica, other):  # it gets too few votes
+        await replica.run("CLUSTER FAILOVER FORCE")
+        await site.sleep(6)
+    await replica.shows(role="slave", replica_has_data=1)
     await primary.boot()
     await replica.shows(master_link_status="up")
     assert await replica.run("READONLY", "HKEYS a") == [b"t"]
@@ -138,7 +141,7 @@ async def test_a_replica_goes_on_with_the_import_of_its_dead_primary(site):
     await other.run(f"CLUSTER SETSLOT 3300 MIGRATING {primary.node_id()}", f"MIGRATE {primary.host} 6379 b 0 1000")
     await replica.repeat("DBSIZE", "2")
     await lose_file(replica, dead=primary)
-    await meet(replica, other, "FAILOVER TAKEOVER")
+    await take_over(replica, other)
     await other.repeat("GET b", f"ASK 3300 {replica.host}")
     assert await replica.run("ASKING", "GET b") == b"moved"
 

@@ -100,9 +100,6 @@ def replicate(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Can't replicate myself")
     if node.is_replica:
         raise error(b"I can only replicate a master, not a replica.")
-    if node is cluster.former_shard.primary():
-        cluster.former_shard.rejoin()
-        return OK
     if view.myself.is_primary and (view.myself.slots or ctx.keyspace.total_keys()):
         raise error(b"To set a master the node must be empty and without assigned slots.")
     replication, head = cluster.engine.role.replication, view.myself.head()

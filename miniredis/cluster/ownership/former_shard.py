@@ -2,11 +2,12 @@
 
 Such a node starts as the primary of a new shard, and claims the slots of its keys in epoch 0.  If it meets its old
 cluster, it keeps these keys like any primary that loses slots (rules 5 and 10 of ownership.py).  But if the primary
-that its files name is dead, it may have the last copy of the data.  An operator's order then makes it a replica of that
-primary, with the ID and the slot record of the old shard.  Without these, its data would not count in a failover, and
-the old primary would not follow it after a takeover.
+that its files name is dead, it may have the last copy of the data.  CLUSTER FAILOVER FORCE or TAKEOVER then first
+makes it a replica of that primary, with the ID and the slot record of the old shard.  Without these, the old primary
+would not follow it after the takeover.
 
-Redis needs no order.  But a restored backup looks the same, and its operator may be about to forget the dead primary.
+In Redis it becomes a replica by itself.  But a restored backup looks the same, and its operator may be about to forget
+the dead primary.  Its offset has also grown while it was a primary, so an election could prefer it to a better replica.
 """
 
 from __future__ import annotations
