@@ -5,6 +5,7 @@ from unittest.mock import patch
 import pytest
 
 from health.mistakes import ends_healthy, lists
+from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.ownership.ownership import Ownership
 
 SETTINGS = {
@@ -191,3 +192,19 @@ async def test_a_node_that_was_flushed_meanwhile_does_not_have_the_data(site):
     assert "cluster_failover_stuck" not in replica.problems()
     await replica.run(f"CLUSTER REPLICATE {primary_id}")
     await replica.shows(replica_has_data=0)
+
+
+@pytest.mark.parametrize("seed", range(4))  # the IDs decide between equal epochs
+async def test_an_old_copy_takes_no_slots_from_its_primary_of_epoch_zero(site, seed):
+    primary, replica = [await site.start(cluster_enabled="yes", databases=1, **SETTINGS) for _ in range(2)]
+    await primary.run("CLUSTER ADDSLOTSRANGE 0 16383", f"CLUSTER MEET {replica.host} 6379")
+    await replica.repeat(f"CLUSTER REPLICATE {primary.node_id()}")
+    await primary.repeat("SET a old")
+    await replica.repeat("DBSIZE", "1")
+    primary.engine.parts.get(Cluster).view.myself.config_epoch = 0  # meeting the replica may have raised it
+    await lose_file(replica)
+    await primary.run("SET a new")
+    await replica.run(f"CLUSTER MEET {primary.host} 6379")
+    await site.sleep(5)
+    assert await primary.reply("GET a") == b"new"
+    assert b"MOVED" in await replica.reply("GET a")

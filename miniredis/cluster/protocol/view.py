@@ -236,7 +236,9 @@ class ClusterView:
             is_coming = first in self.importing_from and not self.world.only_keeps_keys(first)
             if is_coming and owner is not None and owner.shard_id != sender.shard_id:
                 continue  # it is being moved here: only a failover and CLUSTER SETSLOT NODE change its owner
-            if owner is not None and owner.config_epoch >= config_epoch and first not in self.unclaimed:
+            # A node that has lost its nodes.conf yields to its old primary, even if that has the epoch 0 too.
+            yields = owner is self.myself and not owner.config_epoch and sender.id == self.world.left_shard()[1]
+            if owner is not None and owner.config_epoch >= config_epoch and first not in self.unclaimed and not yields:
                 continue
             if owner is self.myself and not has_record:
                 for slot in range(first, last + 1):
