@@ -2,6 +2,7 @@
 
 from typing import NamedTuple
 
+from miniredis.cluster.ownership.record import Kind
 from miniredis.dispatch.gates import GATE_LOADING, GATE_STALE, GATE_STREAM_WAITS, GATE_WRITES_REFUSED
 from miniredis.modules.search.ft.catalog import Catalog
 
@@ -28,6 +29,8 @@ class Condition(NamedTuple):
     has_disk_error: bool = False
     #: Whether it is receiving or loading a snapshot of its primary.
     is_syncing: bool = False
+    #: A bit for each slot that its shard has offered to another, which the bus may already show as the owner.
+    offered: int = 0
 
 
 class Conditions:
@@ -55,6 +58,7 @@ class Conditions:
                 self._indexes_of(engine.parts.find(Catalog)),
                 bool(engine.memory_limit.refusals and engine.memory_limit.refusals.disk_error()),
                 machine.service.replication.replication.primary_link.is_loading(),
+                world.record.slots(Kind.OFFER) if world else 0,
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))
