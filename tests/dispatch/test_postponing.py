@@ -126,3 +126,11 @@ def test_the_keys_of_a_transaction_include_those_of_its_conditions():
     argv = b"EXEC IFEQ guard 1".split()
     calls = calls_of(client.session, server.engine.commands.find(argv), argv)
     assert [call.named_keys() for call in calls] == [[b"guard"], [b"k"]]
+
+
+def test_a_read_that_updates_its_key_waits_for_a_held_key():
+    obstacle = Obstacle("held key")
+    send(obstacle.client, "CF.COMPACT k")
+    assert replies(obstacle.client) == []
+    obstacle.end()
+    assert "not found" in str(replies(obstacle.client))
