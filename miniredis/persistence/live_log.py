@@ -81,6 +81,7 @@ class LiveLog:
         self.on_sync_error: Callable[[], None] = lambda: None
         self.has_child: Callable[[], bool] = lambda: False
         self._is_pausing = False
+        self._was_on = False
 
     def state(self) -> LogState:
         if self.loss and (self.log is None or self.log.is_displaced):
@@ -122,6 +123,9 @@ class LiveLog:
             cause = f"This server has started without reading the log that is now in {kept}, and may lack its writes"
             self.engine.problems.enter(UNREAD_LOG, "", cause)
 
+    def warn_of_strays(self, strays: list[str], place: str) -> None:
+        self.engine.log("warning", f"Not in the manifest, not loaded, and kept in {place}: {', '.join(strays)}")
+
     def new_log(self) -> AofLog:
         engine = self.engine
         log = AofLog(engine.config, self.disk, self.in_thread, lambda: engine.time.monotonic_ns() / 1e9)
@@ -137,7 +141,7 @@ class LiveLog:
         return log
 
     def use_log(self, log: AofLog) -> None:
-        self.log = log
+        self.log, self._was_on = log, True
         self.engine.replying.log_buffer = log
         self.engine.delivery.log_sinks.append(log)
         self.engine.delivery.refresh_listening()
@@ -155,6 +159,8 @@ class LiveLog:
             self.adopt_folder(links)
             if not links:  # a start without the log has left the segments of an interrupted checkpoint
                 self.files.delete_strays(only_segments=True)
+            if not self._was_on and (strays := self.files.unread_strays()):
+                self.warn_of_strays(strays, self.files.folder())
             self.files.begin_folder()
             entry = self.files.next_increment()
             log = self.new_log()

@@ -204,7 +204,7 @@ class Startup:
         if strays := files.unread_strays():
             later = files.later_writes() if files.manifest.increments and not self.checkpoints.is_passive else []
             place = files.folder() if files.may_lack_lines() else files.move_aside(strays)
-            self.engine.log("warning", f"Not in the manifest, not loaded, and kept in {place}: {', '.join(strays)}")
+            self.live.warn_of_strays(strays, place)
             if later:
                 cause = f"{', '.join(map(os.path.basename, later))} in {place} has later writes than the loaded files"
                 self.engine.problems.enter(UNLISTED_WRITES, "", f"{cause}, but the manifest does not list it")

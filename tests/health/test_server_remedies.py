@@ -155,3 +155,14 @@ async def test_a_rewrite_is_repeated_after_its_manifest_was_put_in_place_but_not
     await server.settle()
     await server.run("SET a 2")
     assert "another program" not in server.log()
+
+
+async def test_a_log_that_is_turned_on_later_names_the_files_that_it_leaves_alone(site):
+    server = await site.start(appendonly="yes", save="900 1")
+    await server.run("SET a 1")
+    await server.stop()
+    (server.folder / "dump.rdb").unlink()
+    (server.folder / "appendonlydir" / "appendonly.aof.7.base.rdb").write_text("of a failed rewrite")
+    await server.boot(appendonly="no")
+    await server.run("CONFIG SET appendonly yes")
+    assert "kept in" in server.log() and "appendonly.aof.7.base.rdb" in server.log()
