@@ -229,3 +229,16 @@ def test_a_stop_writes_a_new_log_if_an_earlier_increment_is_missing(start: Start
     (tmp_path / "appendonlydir" / "appendonly.aof.1.incr.aof").unlink()
     assert server.persistence.stop(save=False)
     assert start(appendonly="yes").digest() == server.digest()
+
+
+@pytest.mark.parametrize("last", ["PING", "XGROUP DELCONSUMER k g bob"])
+async def test_a_base_in_commands_keeps_a_released_entry_whose_message_is_deleted(site, last):
+    server = await site.start(appendonly="yes", aof_use_rdb_preamble="no")
+    await server.run("XADD k 1-1 a 1", "XADD k 1-2 a 2", "XGROUP CREATE k g 0", "XREADGROUP GROUP g bob STREAMS k >")
+    await server.run("XNACK k g FAIL IDS 2 1-2 1-1", "XDEL k 1-1", last, "BGREWRITEAOF")
+    await server.settle()
+    before = server.data()
+    await server.stop()
+    await server.boot()
+    assert server.data() == before
+    assert (await server.run("XPENDING k g"))[0] == 2

@@ -208,10 +208,7 @@ def replay_rest(key: bytes, value: StreamValue, sink: CommandSink) -> Iterator[N
             for row in batch:
                 _replay_delivery(key, name, entries.entry_for(row), sink)
                 yield
-        for pending in group.released.values():
-            times = b"%d" % pending.deliveries
-            released = format_id(pending.id)
-            sink.command([b"XNACK", key, name, b"FAIL", b"IDS", b"1", released, b"RETRYCOUNT", times, b"FORCE"])
+        _replay_released(key, name, group, sink)
     producers = value.producers
     if producers is not None:
         limits = [b"IDMP-DURATION", b"%d" % producers.seconds, b"IDMP-MAXSIZE", b"%d" % producers.most]
@@ -219,6 +216,18 @@ def replay_rest(key: bytes, value: StreamValue, sink: CommandSink) -> Iterator[N
         for producer in producers.names():
             for message, entry_id in producers.messages(producer):
                 sink.command([b"XIDMPRECORD", key, producer, message, format_id(entry_id)])
+
+
+def _replay_released(key: bytes, name: bytes, group: ConsumerGroup, sink: CommandSink) -> None:
+    """XNACK cannot create a pending entry whose message is deleted, so a consumer claims each entry first."""
+    names = [consumer.name for consumer in group.consumers.values()] if len(group.released) > 0 else []
+    claimer = names[0] if names else b"released"
+    for pending in group.released.values():
+        times, released = b"%d" % pending.deliveries, format_id(pending.id)
+        sink.command([b"XCLAIM", key, name, claimer, b"0", released, b"JUSTID", b"FORCE"])
+        sink.command([b"XNACK", key, name, b"FAIL", b"IDS", b"1", released, b"RETRYCOUNT", times, b"FORCE"])
+    if len(group.released) > 0 and not names:
+        sink.command([b"XGROUP", b"DELCONSUMER", key, name, claimer])
 
 
 def _replay_delivery(key: bytes, group: bytes, pending: Pending, sink: CommandSink) -> None:
