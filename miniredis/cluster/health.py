@@ -41,6 +41,10 @@ OPEN_SLOT: Final = ProblemKind(
 BAD_RECORD: Final = ProblemKind(
     "slot_record_unreadable", "Upgrade this node, or let the shard's primary write the record again by moving a slot."
 )
+KEPT_REMEDY: Final = (
+    "Save those that you need with MIGRATE, as the log describes.  Delete the others with CLUSTER FLUSHSLOT for each "
+    "slot.  To make this node a replica, run FLUSHALL on it if it owns no slots, and then CLUSTER REPLICATE."
+)
 NO_TAKEOVER: Final = ProblemKind(
     "cluster_failover_stuck",
     "Start the missing nodes, or send CLUSTER FAILOVER FORCE to the replica with the data.  One with "
@@ -147,12 +151,16 @@ class ClusterHealth:
 
     def does_each_open_slot_move(self) -> Iterator[Finding]:
         view, now_ms, before = self.view, self.world.now_ms(), self._progress
-        self._progress = {}
+        self._progress, kept = {}, self.world.record.kept()
         for state, slots, sign in (("migrating", view.migrating_to, -1), ("importing", view.importing_from, 1)):
             for slot in slots if view.myself.is_primary else ():
                 keys = sign * self.world.keys_in(slot)
                 self._progress[slot] = before[slot] if slot in before and keys <= before[slot][0] else (keys, now_ms)
-            if idle := [each for each in slots if now_ms - self._progress.get(each, (0, now_ms))[1] > OPEN_PATIENCE_MS]:
+            idle = [each for each in slots if now_ms - self._progress.get(each, (0, now_ms))[1] > OPEN_PATIENCE_MS]
+            if hidden := [each for each in idle if kept >> each & 1]:
+                cause = f"This node keeps hidden keys of other nodes' slots, as importing: {_shown(ranges_of(hidden))}"
+                yield Finding(OPEN_SLOT, "kept", cause, KEPT_REMEDY)
+            if idle := [each for each in idle if not kept >> each & 1]:
                 yield Finding(OPEN_SLOT, state, f"These slots are {state}, but no key moves: {_shown(ranges_of(idle))}")
 
     def is_the_slot_record_readable(self) -> Iterator[Finding]:
@@ -169,7 +177,7 @@ class ClusterHealth:
 
     def has_a_failed_primary_been_replaced(self) -> Iterator[Finding]:
         if (former := self.former_shard.primary()) is not None and former.flags & UNREACHABLE:
-            cause = f"This node has data of the failed primary {former.id.decode()}, but does not replicate it"
+            cause = f"This node has data of the failed primary {former.id.decode()}, without its latest writes"
             order = "FORCE" if len(self._voters()) >= self.view.quorum() else "TAKEOVER"
             remedy = f"Start that node.  If no replica of it runs, CLUSTER FAILOVER {order} lets this one replace it."
             yield Finding(NO_TAKEOVER, "", cause, remedy)

@@ -112,17 +112,44 @@ async def test_what_was_written_to_the_node_alone_is_saved_before_the_primary_re
     assert any(b"written" in path.read_bytes() for path in replica.folder.glob("dump.rdb.*"))
 
 
-async def test_a_backup_keeps_its_keys_beside_its_running_primary_also_if_that_dies_later(site):
+async def test_an_old_copy_replaces_its_primary_only_after_that_has_died(site):
     other, primary, replica = await start_shards(site)
     await lose_file(replica)
     await replica.run(f"CLUSTER MEET {other.host} 6379")
-    await lists(replica, "cluster_slot_open", "importing")
-    await replica.stop()
-    primary.kill()
-    await replica.boot()
-    await site.sleep(5)
+    await site.sleep(3)
     assert b"to a replica" in await replica.reply("CLUSTER FAILOVER TAKEOVER")
+    primary.kill()
+    await lists(replica, "cluster_failover_stuck", "without its latest writes", "CLUSTER FAILOVER FORCE")
+    assert "has keys in them" in str(await other.reply("FT.SEARCH i word"))
+    await replica.run("CLUSTER FAILOVER FORCE")
+    await replica.repeat("HGET a t", "word")
+    await other.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
+
+
+@ends_healthy
+@pytest.mark.parametrize("order", ["FLUSHALL", "CLUSTER FLUSHSLOT 15495"])
+async def test_an_old_copy_keeps_its_keys_beside_its_running_primary_until_they_are_deleted(site, order):
+    other, primary, replica = await start_shards(site)
+    old_id = await lose_file(replica)
+    await replica.run(f"CLUSTER MEET {other.host} 6379")
+    await lists(replica, "cluster_slot_open", "hidden keys", "15495", "FLUSHSLOT", "FLUSHALL", "CLUSTER REPLICATE")
     assert await replica.run("CLUSTER GETKEYSINSLOT 15495 5") == [b"a"]
+    await replica.run(order, f"CLUSTER REPLICATE {primary.node_id()}")
+    await replica.shows(master_link_status="up")
+    await forget(site, old_id)
+
+
+@pytest.mark.parametrize("seed", range(3))  # the IDs decide between equal epochs
+async def test_a_spare_node_of_epoch_zero_does_not_keep_a_replica_from_taking_over(site, seed):
+    other, primary, replica = await start_shards(site)
+    spare = await site.start(cluster_enabled="yes", databases=1, **SETTINGS)
+    await spare.run(f"CLUSTER MEET {other.host} 6379")
+    await site.sleep(2)
+    await lose_file(replica, dead=primary)
+    await replica.run(f"CLUSTER MEET {other.host} 6379")
+    await site.sleep(5)
+    await replica.run("CLUSTER FAILOVER FORCE")
+    await replica.repeat("SET d 1")  # it had no key in that slot
 
 
 async def test_a_backup_of_another_cluster_does_not_follow_the_dead_owner_of_its_slots(site):

@@ -15,6 +15,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.cluster.host import RECORD_NOTE
+from miniredis.cluster.ownership.orphans import UNREACHABLE
 from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.ownership.record import Kind, SlotRecord, parse_record
 from miniredis.cluster.protocol.node import ClusterNode
@@ -36,12 +37,10 @@ class FormerShard:
         self._put(FORMER_NOTE, b"" if former is None else former.encode())
 
     def _record(self) -> SlotRecord | None:
-        """The record that the node has loaded, until it has heard of that primary, or has got an epoch or replicas."""
+        """The record that the node has loaded, until it has got an epoch or replicas."""
         world, myself = self.world, self.view.myself
         shard_id, primary_id = world.left_shard()
         if not primary_id or myself.is_replica or myself.config_epoch or myself.replicas:
-            return None
-        if (primary := self.view.find(primary_id)) is not None and primary.heard_ms:
             return None
         text = world.notes.texts.get(FORMER_NOTE) or world.notes.texts.get(RECORD_NOTE)
         # A primary of Redis or Valkey sends no record.
@@ -53,6 +52,8 @@ class FormerShard:
         former, node = self._record(), self.view.find(self.world.left_shard()[1])
         if former is None or node is None or not mask_of(node.ranges) & former.owned:
             return None
+        if node.heard_ms and not (node.link_failure or node.flags & UNREACHABLE):
+            return None  # it has newer data
         used, known = self.world.used_mask(), former.owned | former.copies | former.slots(Kind.IMPORTING)
         return node if used and not used & ~known else None
 

@@ -227,7 +227,7 @@ class Heartbeats(Sender):
     def _settle_collision(self, sender: ClusterNode) -> None:
         """Resolve equal config epochs of two primaries: the one with the smaller name takes a new epoch."""
         myself = self.myself
-        if sender.id <= myself.id or self.world.is_handing_over():
+        if sender.id <= myself.id or self.world.is_handing_over() or self._may_meet_old_primary(sender):
             return
         self.view.current_epoch += 1
         myself.config_epoch = self.view.current_epoch
@@ -236,3 +236,9 @@ class Heartbeats(Sender):
             "debug",
             f"configEpoch collision with node {sender.id.decode()}. Updating my configEpoch to {myself.config_epoch}",
         )
+
+    def _may_meet_old_primary(self, sender: ClusterNode) -> bool:
+        """Whether we have lost our nodes.conf, so that a new epoch could take the slots of our earlier primary."""
+        primary_id = b"" if self.myself.config_epoch else self.world.left_shard()[1]
+        is_early = self.world.now_ms() - sender.created_ms < self.world.settings.node_timeout_ms // 2
+        return bool(primary_id) and (is_early or primary_id in self.view.nodes)

@@ -160,7 +160,9 @@ def has_keys(world: EngineEnvironment, text: bytes) -> bytes:
     """Whether this node has keys in these slots, unless they are copies or it has yielded them.  Raises an error."""
     if not world.has_begun:
         raise ReplyError(b"LOADING The data is not loaded yet")
-    stale = world.foreign & ~(world.record.owned & ~world.record.copies)
+    record = world.record
+    # A node that has lost its nodes.conf can still replace its primary with the keys that it has kept.
+    stale = world.foreign & ~(record.owned & ~record.copies | (record.kept() if world.left_shard()[1] else 0))
     try:
         return b"yes" if mask_in(text) & world.used_mask() & ~stale else b"no"
     except ValueError:
