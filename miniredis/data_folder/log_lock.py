@@ -7,6 +7,7 @@ of the file names the holder, for error messages only.
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Callable
 from contextlib import suppress
@@ -18,6 +19,8 @@ from miniredis.data_folder import names
 from miniredis.operating_system.other_processes import has_foreign_writer
 
 MAX_HOLDER_BYTES: Final = 200
+#: The most attempts to lock a file that seems to be replaced each time, as it does on a disk whose `stat` fails.
+MAX_ATTEMPTS: Final = 100
 
 
 class LogInUse(Exception):
@@ -42,7 +45,7 @@ class LogLock:
         if path == self.path and operating_system.is_at(self._descriptor, path):
             return
         self.release()
-        while not self.path:
+        for _ in range(MAX_ATTEMPTS):
             descriptor = _open(path)
             try:
                 if not operating_system.try_lock(descriptor):
@@ -50,9 +53,12 @@ class LogLock:
                 # The last holder may have deleted the file since we opened it.
                 if operating_system.is_at(descriptor, path):
                     self.path, self._descriptor = path, descriptor
+                    break
             finally:
                 if not self.path:
                     operating_system.close_locked(descriptor)
+        else:
+            raise OSError(errno.EIO, "the file cannot be examined", path)
         with suppress(OSError):  # the lock holds on a full disk too
             os.ftruncate(self._descriptor, 0)
             os.write(self._descriptor, self._describe().encode() + b"\n")

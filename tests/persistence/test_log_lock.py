@@ -153,6 +153,12 @@ def test_a_file_system_without_locks_gets_a_warning(start: Start, monkeypatch: p
     assert start(appendonly="yes").said("against a second server: No locks available")
 
 
+def test_a_lock_is_given_up_if_its_file_cannot_be_examined(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("miniredis.operating_system.is_at", Mock(side_effect=[False] * 1000))
+    with pytest.raises(OSError, match="cannot be examined"):
+        LogLock(str).acquire(str(tmp_path / "x.lock"))
+
+
 def test_the_text_of_a_lock_file_cannot_forge_log_lines(tmp_path: Path) -> None:
     path = str(tmp_path / "x.lock")
     first = LogLock(lambda: "one\nline more")
