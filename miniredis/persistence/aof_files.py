@@ -58,6 +58,8 @@ class AofFiles:
         self._uncommitted_state: bytes = b""
         #: The identities of the manifest and the increments stand in for the state if the files cannot be read.
         self._known_identities: list[tuple[int, int, int, int]] = []
+        #: The paths of files that failed rewrites have left.
+        self._abandoned: set[str] = set()
         #: None if no other server can use the directory, as in simulations.
         self.lock: LogLock | None = None
         #: The names of the segments that this server reads, whether or not the manifest lists them.
@@ -546,11 +548,22 @@ class AofFiles:
 
     def delete_unlisted(self, entry: ManifestEntry) -> None:
         """Delete a file unless the manifest on disk lists it, as it may after a commit that has failed at its end."""
+        self._abandoned.add(self.path(entry.name))
         with suppress(OSError, FormatError):
             path = self.manifest_path()
             listed = parse_manifest(self.disk.read_file(path), verify=False).files() if self.disk.exists(path) else []
             if all(each.name != entry.name for each in listed):
                 self.disk.unlink(self.path(entry.name))
+                self._abandoned.remove(self.path(entry.name))
+
+    def delete_abandoned(self) -> None:
+        """After a commit: delete the files that `delete_unlisted` had to leave."""
+        listed = {self.path(entry.name) for entry in (*self.manifest.files(), *self.manifest.history)}
+        paths, self._abandoned = self._abandoned - listed, set()
+        for path in sorted(paths):
+            if os.path.dirname(path) == self.folder():
+                with suppress(OSError):
+                    self.disk.unlink(path)
 
     def sync_after_kill(self) -> None:
         """Sync what an interrupted rewrite may not have, before anything is deleted or promised because of it."""

@@ -155,6 +155,17 @@ async def test_a_rewrite_is_repeated_after_its_manifest_was_put_in_place_but_not
     await server.settle()
     await server.run("SET a 2")
     assert "another program" not in server.log()
+    assert [path.name for path in manifest.parent.glob("*.base.*")] == ["appendonly.aof.3.base.rdb"]
+
+
+async def test_a_rewrite_that_cannot_write_its_manifest_leaves_no_base(site):
+    server = await site.start(appendonly="yes")
+    folder = server.folder / "appendonlydir"
+    server.disk.failing = {"sync": 1}
+    server.disk.fails_while = lambda: any(folder.glob("*.2.base.*"))
+    await server.run("SET a 1", "BGREWRITEAOF")
+    await lists(server, "log_rewrite", "in place")
+    assert [path.name for path in folder.glob("*.base.*")] == ["appendonly.aof.1.base.rdb"]
 
 
 async def test_a_log_that_is_turned_on_later_names_the_files_that_it_leaves_alone(site):
