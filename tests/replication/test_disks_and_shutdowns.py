@@ -217,3 +217,12 @@ async def test_a_replica_that_stops_keeps_a_snapshot_that_has_arrived_whole(site
         await site.until(lambda: not replica.is_up)
     await replica.boot(key_load_delay=0)
     assert await replica.run("DBSIZE") == 600
+
+
+async def test_a_member_stops_cleanly_while_it_loads_a_snapshot_beside_its_data(site):
+    primary, replica = await start_group(site, 2)
+    await primary.run("SET a 1")
+    await site.sleep(1)
+    replica.service.replication.replication.primary_link.is_loading = lambda: True
+    await replica.stop()
+    assert "failed" not in replica.log()

@@ -330,11 +330,12 @@ class Ledger:
         changes = self.engine.effects.dirty if log is None else log.appended
         is_in_stream = position == position_of(self.group, history.id, b"", history.offset())
         backlog = history.backlog
-        if origin and is_in_stream and backlog and self._marked and self._marked_at == (log, changes, position.term):
+        database = origin.get(b"repl-stream-db")  # data that is being replaced has none
+        if database and is_in_stream and backlog and self._marked and self._marked_at == (log, changes, position.term):
             start = max(backlog.start, self._marked.offset, backlog.end - TAIL_BYTES)
             tail = backlog.read(start, TAIL_BYTES) if start < backlog.end else b""
             if start + len(tail) == backlog.end:
-                self._resume = b"%s %d %s %s" % (history.id, start, origin[b"repl-stream-db"], tail.hex().encode())
+                self._resume = b"%s %d %s %s" % (history.id, start, database, tail.hex().encode())
         self.save()
 
 
