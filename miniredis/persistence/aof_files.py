@@ -237,10 +237,8 @@ class AofFiles:
                 if self.manifest.is_empty() or self.is_known():
                     return ""
             except LoadError as problem:
-                # The server need not read its own manifest, unless its last write of that has failed.
-                is_written = self._written is None or self._written[1].files() == earlier.files()
-                if isinstance(problem, Inaccessible) and is_written and not earlier.is_empty():
-                    self.manifest = earlier
+                if isinstance(problem, Inaccessible) and not earlier.is_empty():
+                    self.manifest = earlier  # the server need not read its own manifest
                     if self.is_known():
                         return ""
         elif all(_is_temporary(name) or self._is_empty(name) for name in self._strays()):
@@ -586,6 +584,9 @@ class AofFiles:
         is_interrupted = (is_rewrite or not has_data) and not self.may_lack_lines()
         found = [name for name in strays if is_interrupted or _is_temporary(name) or self._is_empty(name)]
         if only_segments:
+            # After a failed commit, the manifest on disk may be the one that was written last.
+            written = {os.fsdecode(entry.name) for entry in self._written[1].files()} if self._written else set()
+            found = [name for name in found if name.removesuffix(names.KEY_LIST) not in written]
             found = [name for name in found if name.removesuffix(names.KEY_LIST).endswith(names.SEGMENT)]
         for name in found:
             with suppress(OSError):

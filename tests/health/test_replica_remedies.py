@@ -275,11 +275,16 @@ async def test_an_old_replica_cannot_load_fields_that_expire(site):
 
 
 @ends_healthy
-@pytest.mark.parametrize("spared_reads", range(5))
-async def test_a_replica_knows_its_own_log_although_reads_fail_in_a_full_sync(site, spared_reads):
+@pytest.mark.parametrize(("spared_reads", "has_failed_commit"), [*zip(range(5), [False] * 5, strict=True), (0, True)])
+async def test_a_replica_knows_its_own_log_although_reads_fail_in_a_full_sync(site, spared_reads, has_failed_commit):
     primary, replica = await site.start(), await site.start(appendonly="yes", repl_diskless_load="swapdb")
     await primary.run("SET a 1")
     await replica.run("SET old 1")
+    if has_failed_commit:
+        replica.disk.failing = {"sync": 1}
+        replica.disk.fails_while = lambda: any(replica.folder.glob("*/*.2.base.*"))
+        await replica.run("BGREWRITEAOF")
+        await lists(replica, "log_rewrite", "in place")
     replica.disk.failing, replica.disk.spared_calls = {"read": 1}, spared_reads
     replica.disk.fails_while = lambda: "receiving" in replica.log()
     await replica.run(f"REPLICAOF {primary.host} 6379")
