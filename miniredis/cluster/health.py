@@ -41,6 +41,11 @@ OPEN_SLOT: Final = ProblemKind(
 BAD_RECORD: Final = ProblemKind(
     "slot_record_unreadable", "Upgrade this node, or let the shard's primary write the record again by moving a slot."
 )
+#: A failover to a node without the data would empty the others.
+WITH_DATA: Final = (
+    "a replica whose INFO shows replica_has_data:1, or else to a node whose INFO problems says that it has data of the "
+    "failed primary"
+)
 KEPT_REMEDY: Final = (
     "Save those that you need with MIGRATE, as the log describes.  Delete the others with CLUSTER FLUSHSLOT for each "
     "slot.  To make this node a replica, run FLUSHALL on it if it owns no slots, and then CLUSTER REPLICATE."
@@ -179,7 +184,7 @@ class ClusterHealth:
         if (former := self.former_shard.primary()) is not None and former.flags & UNREACHABLE:
             cause = f"This node has data of the failed primary {former.id.decode()}, without its latest writes"
             order = "FORCE" if len(self._voters()) >= self.view.quorum() else "TAKEOVER"
-            remedy = f"Start that node.  If no replica of it runs, CLUSTER FAILOVER {order} lets this one replace it."
+            remedy = f"Start that node.  If no replica has its data, CLUSTER FAILOVER {order} lets this one replace it."
             yield Finding(NO_TAKEOVER, "", cause, remedy)
         primary, settings = self.view.myself.primary, self.world.settings
         if primary is None or not primary.slots or not primary.flags & (PFAIL | FAIL):
@@ -194,8 +199,8 @@ class ClusterHealth:
             detail = refusal
         elif self.world.lacks_data():
             detail = "This replica has never had the data."
-            remedy = f"Start the primary.  If its data is gone for good, send CLUSTER FAILOVER {order} to a replica "
-            remedy += "that has it, or to this replica if DBSIZE shows that the others are empty too."
+            remedy = f"Start the primary.  If it is gone for good, send CLUSTER FAILOVER {order} to {WITH_DATA}.  "
+            remedy += "Send it to this replica only if there is none, and DBSIZE shows that the others are empty too."
         elif not has_majority:
             detail = "The other primaries are no majority, so they cannot elect one."
             remedy = "Start the missing primaries.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER here."
@@ -205,6 +210,9 @@ class ClusterHealth:
             return  # the others still reach it
         else:
             detail = OBSTACLES.get(self.election.obstacle, "Too few primaries vote for this replica.")
+        if not remedy and self.world.is_synchronous():  # an election would wait for the group
+            remedy = "Start the missing nodes.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER to a replica "
+            remedy += "with replica_has_data:1, and then SYNCGROUP FORCE if it lists sync_takeover."
         yield Finding(
             NO_TAKEOVER, "", f"The primary of this node has failed, and no replica has taken over. {detail}", remedy
         )
@@ -254,8 +262,8 @@ def _explain(node: ClusterNode) -> tuple[str, str]:
 def _if_gone(node: ClusterNode) -> str:
     forget = "send CLUSTER FORGET with its ID to each other node"
     if node.slots and node.working_replicas():
-        return f"If it is gone for good, send CLUSTER FAILOVER TAKEOVER to one of its replicas, then {forget}."
+        return f"If it is gone for good, send CLUSTER FAILOVER TAKEOVER to {WITH_DATA}.  Then {forget}."
     if node.slots:
-        give = "give the slots that have no owner to a primary with CLUSTER ADDSLOTSRANGE or redis-cli --cluster fix"
+        give = "run redis-cli --cluster fix, or CLUSTER ADDSLOTSRANGE if no node has keys of its slots"
         return f"If it is gone for good, {forget}, then {give}."
     return f"If it is gone for good, {forget}."

@@ -166,7 +166,7 @@ async def test_a_primary_has_lost_its_nodes_conf(site):
     primary.kill()
     (primary.folder / "nodes.conf").unlink()
     await primary.boot()
-    await lists(replica, "cluster_link_failing", "another ID", "TAKEOVER", "FORGET")
+    await lists(replica, "cluster_link_failing", "another ID", "TAKEOVER", "replica_has_data:1", "FORGET")
     await lists(replica, "primary_address", "CLUSTER FAILOVER TAKEOVER")
     await replica.run("CLUSTER FAILOVER TAKEOVER", forget, f"CLUSTER MEET {primary.host} 6379")
 
@@ -394,3 +394,19 @@ async def test_a_node_that_has_just_started_asks_a_shard_that_its_file_marks_as_
     await node.boot()
     reply = await node.reply("FT.SEARCH i word NOCONTENT", within_s=60)
     assert reply == [1, b"c"] or isinstance(reply, Error), reply
+
+
+async def test_a_synchronous_shard_has_lost_too_many_members(site):
+    settings = {"min_sync_replicas": 1, "cluster_replica_validity_factor": 1, "repl_ping_replica_period": 1}
+    _, _, primary, _, _, dead, replica = await site.start_cluster(1, 1, 2, **settings, appendonly="yes")
+    await primary.repeat("SET a 1")
+    await replica.repeat("DBSIZE", "1")
+    await replica.stop()
+    primary.kill()
+    dead.kill()
+    await replica.boot()
+    await lists(replica, "cluster_failover_stuck", "CLUSTER FAILOVER TAKEOVER", "SYNCGROUP FORCE")
+    await replica.run("CLUSTER FAILOVER TAKEOVER")
+    await lists(replica, "sync_takeover")
+    await replica.run("SYNCGROUP FORCE", "CONFIG SET min-sync-replicas 0")
+    await replica.repeat("GET a", "b'1'", within_s=15)
