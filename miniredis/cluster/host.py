@@ -188,7 +188,8 @@ class EngineEnvironment(Environment):
         if [view.migrating_to, view.importing_from] == list(tables.values()):
             return False
         view.migrating_to, view.importing_from = tables.values()
-        view.save_later()
+        # A start takes the marks from nodes.conf.  Without them, clients would not find the keys that have moved.
+        view.save_later(sync=any(tables.values()))
         return True
 
     # -- replication

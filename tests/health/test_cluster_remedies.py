@@ -19,6 +19,7 @@ from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.protocol import messages
 from miniredis.dispatch.gates import GATE_BUSY
+from simulation.process import End
 from simulation.wire import Error
 
 NODE = {"cluster_enabled": "yes", "databases": 1}
@@ -410,3 +411,19 @@ async def test_a_synchronous_shard_has_lost_too_many_members(site):
     await lists(replica, "sync_takeover")
     await replica.run("SYNCGROUP FORCE", "CONFIG SET min-sync-replicas 0")
     await replica.repeat("GET a", "b'1'", within_s=15)
+
+
+@pytest.mark.parametrize("seed", range(4))
+async def test_a_move_by_keys_outlasts_a_power_cut(site, seed):
+    source, target = await site.start_cluster(0, 0, appendonly="yes", appendfsync="always")
+    await source.run("SET b moved")
+    await site.sleep(2)
+    await target.run(f"CLUSTER SETSLOT 3300 IMPORTING {source.node_id()}")
+    await source.run(f"CLUSTER SETSLOT 3300 MIGRATING {target.node_id()}", f"MIGRATE {target.host} 6379 b 0 1000")
+    for node in (source, target):
+        node.kill(End.POWER)
+    for node in (source, target):
+        await node.boot()
+    await source.repeat("GET b", "ASK 3300")
+    await target.repeat("CLUSTER INFO", "state:ok")
+    assert await target.run("ASKING", "GET b") == b"moved"
