@@ -134,6 +134,8 @@ def _target_has_refused(case: Case) -> bool:
     removed_s = max(case.site.flushed_s, -1, *[at_s for (_, key), at_s in evictions.items() if key in case.words])
     if error == b"ERR no such key" and removed_s >= case.since_s:
         return True  # the key has gone there before its mark of BLESS came, so the source keeps it
+    if error.endswith(b"during its transfer") and case.site.flushed_s >= case.since_s:
+        return True  # a flush has deleted the first pieces of a long queue there
     return bool(excuse_for(error, case.request, case.connection, _target_of(case)))
 
 
