@@ -235,3 +235,16 @@ async def test_an_old_copy_takes_no_slots_from_its_primary_of_epoch_zero(site, s
     await site.sleep(5)
     assert await primary.reply("GET a") == b"new"
     assert b"MOVED" in await replica.reply("GET a")
+
+
+async def test_a_replica_replaces_its_dead_primary_of_epoch_zero(site):
+    other, primary, replica = await start_shards(site)
+    primary_id = primary.node_id().encode()
+    await lose_file(replica, dead=primary)
+    for node in site.machines[:2]:  # one primary keeps that epoch in a cluster that is made by hand
+        node.engine.parts.get(Cluster).view.find(primary_id).config_epoch = 0
+    await replica.run(f"CLUSTER MEET {other.host} 6379")
+    await lists(replica, "cluster_failover_stuck", "CLUSTER FAILOVER FORCE")
+    await replica.run("CLUSTER FAILOVER FORCE")
+    await replica.repeat("SET d 1")
+    assert await replica.run("HGET a t") == b"word"

@@ -220,7 +220,11 @@ class Heartbeats(Sender):
         # Send an UPDATE to a node that claims slots which another one owns with a higher epoch.
         for first, last in () if sender.ranges == header.slots else header.slots:
             for owner, _ in groupby(view.owners[first : last + 1]):
-                if owner is not None and owner is not sender and owner.config_epoch > header.config_epoch:
+                if owner is None or owner is sender:
+                    continue
+                # A dead owner of epoch 0 cannot itself correct a node that has lost its nodes.conf.
+                is_new = sender.is_primary and not header.config_epoch
+                if owner.config_epoch > header.config_epoch or (is_new and owner.has_failed):
                     self.send_to(sender, Update(self.header(), owner.id, owner.config_epoch, owner.ranges))
                     return
 

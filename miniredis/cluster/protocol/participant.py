@@ -101,7 +101,10 @@ class Participant(Heartbeats):
                 self._seek_election()
             case Update(node_id=node_id, config_epoch=epoch, slots=slots):
                 node = view.find(node_id)
-                if node is None or node is view.myself or node.config_epoch >= epoch:
+                if node is None or node is view.myself:
+                    return
+                is_former_primary = node_id == self.world.left_shard()[1] and not node.heard_ms and not node.slots
+                if node.config_epoch > epoch or (node.config_epoch == epoch and not is_former_primary):
                     return
                 was_our_replica = node.primary is self.myself.head()
                 view.make_primary(node)
