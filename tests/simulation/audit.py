@@ -40,7 +40,7 @@ async def audit(site) -> dict:
     """Returns the states that all disks must have now."""
     if not site.is_cluster and b"docs" in site.indexes and site.chance.random() < 0.3:  # no query helps it to fill
         await site.primary_of().call_all(["FT.DROPINDEX docs", templates.INDEXES[0]])
-    await site.demand(lambda: unfinished_work(site), 30)
+    await finish_work(site)
     data = _compare_data(site)
     _check_definitions(site)
     site.ledger.close_round(data)
@@ -62,6 +62,18 @@ async def audit(site) -> dict:
 
 def _saves_each_second(site) -> bool:
     return site.settings["save"] == "1 1" and site.settings["appendonly"] == "no"
+
+
+async def finish_work(site) -> None:
+    """A replica with a slow disk and tiny limits gets more time, as long as each wait halves its lag."""
+    before = _lag(site)
+    while await site.world.until(lambda: unfinished_work(site), 30):
+        before, is_catching_up = _lag(site), 0 < 2 * _lag(site) < before
+        site.world.require(is_catching_up, f"No progress in 30 s: {unfinished_work(site)}")
+
+
+def _lag(site) -> int:
+    return max((site.followed_by(each) or each).offset() - each.offset() for each in site.machines)
 
 
 def unfinished_work(site) -> str:
