@@ -10,7 +10,7 @@ from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.protocol.elections import Obstacle
 from miniredis.cluster.protocol.membership import OWN_ID
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, NOFAILOVER, PFAIL, ClusterNode
-from miniredis.cluster.protocol.ranges import Ranges, ranges_of
+from miniredis.cluster.protocol.ranges import Ranges, mask_of, ranges_of
 from miniredis.dispatch.problems import Finding, ProblemKind
 from miniredis.keyspace.slots import SLOTS
 from miniredis.server.outgoing import CLOSED, remedy_for
@@ -98,14 +98,28 @@ class ClusterHealth:
                 continue
             if node.flags & NOADDR:
                 cause = "Its address is unknown, or a node with another ID answers there"
-                remedy = f"Start it with its own nodes.conf, and repeat CLUSTER MEET.  {_if_gone(node)}"
+                remedy = "Start it with its own nodes.conf, and repeat CLUSTER MEET.  "
+                remedy += f"{self._rivalry(node)}{_if_gone(node)}"
                 yield Finding(LINK_FAILING, node.id.decode(), cause, remedy)
             elif node.ping_sent_ms and now_ms - node.ping_sent_ms > self.world.settings.node_timeout_ms:
                 cause, remedy = _explain(node)
-                remedy = f"{remedy or LINK_FAILING.remedy}  {_if_gone(node)}"
+                remedy = f"{remedy or LINK_FAILING.remedy}  {self._rivalry(node)}{_if_gone(node)}"
                 yield Finding(LINK_FAILING, f"{node.id.decode()} at {_address(node)}", cause, remedy)
         if primary is not None and not (primary.ip and primary.port_by(tls=False)):
-            yield Finding(NO_ADDRESS, "", f"The primary {primary.id.decode()} has no address for replication")
+            cause = f"The primary {primary.id.decode()} has no address for replication"
+            yield Finding(NO_ADDRESS, "", cause, self._rivalry(primary) + NO_ADDRESS.remedy)
+
+    def _rivalry(self, gone: ClusterNode) -> str:
+        """A warning before the advice to replace a primary, if the other nodes may have given its slots away."""
+        slots = mask_of(gone.ranges) if gone is self.view.myself.primary else 0
+        for node in self.view.peers() if slots else ():
+            if node.is_primary and not node.flags & UNREACHABLE and mask_of(node.announced_slots) & slots:
+                return (
+                    f"First run CLUSTER NODES on another shard.  If it shows these slots with {node.id.decode()}, "
+                    "a failover would delete the writes of that node: send CLUSTER REPLICATE with its ID here instead, "
+                    f"then CLUSTER FORGET {gone.id.decode()}.  "
+                )
+        return ""
 
     def _meeting_failed(self, node: ClusterNode) -> None:
         self._failed_meetings[_address(node)] = node, self.world.now_ms()
@@ -145,14 +159,28 @@ class ClusterHealth:
             cause = f"{missing} slots have no owner, so this node refuses {effect}: {_shown(ranges)}"
             is_alone = not primaries and len(view.nodes) == 1
             remedy = "Join this node to its cluster with CLUSTER MEET, or give it the slots with CLUSTER ADDSLOTSRANGE."
-            yield Finding(UNSERVED, "", cause, remedy if is_alone else "")
+            yield Finding(UNSERVED, "", cause, remedy if is_alone else self._remedy_by_replica())
         for node in primaries:
             if node.flags & (PFAIL | FAIL):
                 cause = (
                     f"The primary of these slots does not answer, and no replica has taken over: {_shown(node.ranges)}"
                 )
-                remedy = f"Start that node; cluster_link_failing says why it is missed.  {_if_gone(node)}"
+                remedy = "Start that node; cluster_link_failing says why it is missed.  "
+                remedy += f"{self._rivalry(node)}{_if_gone(node)}"
                 yield Finding(UNSERVED, node.id.decode(), cause, remedy)
+
+    def _remedy_by_replica(self) -> str:
+        """The remedy for slots without an owner if the replica of a forgotten primary runs; else empty."""
+        for node in self.view.peers():
+            # Gossip brings a forgotten primary back, but without its slots.
+            is_orphan = node.primary is None or (node.primary.flags & UNREACHABLE and not node.primary.slots)
+            if node.is_replica and is_orphan and not node.flags & UNREACHABLE:
+                return (
+                    f"The replica {node.ip.decode()}:{node.port or node.tls_port} follows a forgotten primary.  If it "
+                    "has their keys, send it CLUSTER FAILOVER TAKEOVER: another owner would lack them.  If it has "
+                    "none, give the slots to a primary with CLUSTER ADDSLOTSRANGE."
+                )
+        return ""
 
     def does_each_open_slot_move(self) -> Iterator[Finding]:
         view, now_ms, before = self.view, self.world.now_ms(), self._progress
@@ -213,9 +241,8 @@ class ClusterHealth:
         if not remedy and self.world.is_synchronous():  # an election would wait for the group
             remedy = "Start the missing nodes.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER to a replica "
             remedy += "with replica_has_data:1, and then SYNCGROUP FORCE if it lists sync_takeover."
-        yield Finding(
-            NO_TAKEOVER, "", f"The primary of this node has failed, and no replica has taken over. {detail}", remedy
-        )
+        cause = f"The primary of this node has failed, and no replica has taken over. {detail}"
+        yield Finding(NO_TAKEOVER, "", cause, self._rivalry(primary) + (remedy or NO_TAKEOVER.remedy))
 
     def could_a_failover_happen(self) -> Iterator[Finding]:
         """A shard without replicas is the operator's choice."""

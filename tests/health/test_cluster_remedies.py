@@ -247,6 +247,7 @@ async def test_a_search_fails_while_the_replica_of_a_forgotten_primary_has_the_o
     await node.run(f"CLUSTER FORGET {name}")
     assert "have no owner" in str(await node.reply("FT.SEARCH i word"))
     await lists(node, "shard_not_answering", "CLUSTER FAILOVER TAKEOVER")
+    await lists(node, "cluster_slots_unserved", replica.address, "CLUSTER FAILOVER TAKEOVER")
     node.kill()  # it no longer knows whom it has forgotten
     await node.boot()
     await node.repeat("CLUSTER NODES", name)

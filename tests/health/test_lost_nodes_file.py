@@ -248,3 +248,19 @@ async def test_a_replica_replaces_its_dead_primary_of_epoch_zero(site):
     await replica.run("CLUSTER FAILOVER FORCE")
     await replica.repeat("SET d 1")
     assert await replica.run("HGET a t") == b"word"
+
+
+@ends_healthy
+async def test_a_replica_is_warned_that_its_primary_serves_under_a_new_id(site):
+    other, primary, replica = await start_shards(site)
+    await replica.run("CONFIG SET cluster-replica-no-failover yes")
+    old_id = await lose_file(primary)
+    await primary.run(f"CLUSTER MEET {other.host} 6379")
+    await site.sleep(1)
+    await forget(site, old_id)
+    await primary.run("CLUSTER ADDSLOTSRANGE 10922 15494 15496 16383")
+    await primary.repeat("SET d new")
+    await lists(replica, "primary_address", primary.node_id(), "CLUSTER REPLICATE", "CLUSTER FORGET", "TAKEOVER")
+    await replica.run(f"CLUSTER REPLICATE {primary.node_id()}", f"CLUSTER FORGET {old_id}")
+    await replica.shows(master_link_status="up")
+    assert await replica.run("CONFIG SET cluster-replica-no-failover no", "DBSIZE") == 2

@@ -140,7 +140,7 @@ class Heartbeats(Sender):
         if header.config_epoch > sender.config_epoch and not header.primary_id:
             sender.config_epoch = header.config_epoch
             view.save_later(sync=True)
-        sender.offset, sender.announced_epoch = header.offset, header.config_epoch
+        sender.offset, sender.announced_epoch, sender.announced_slots = header.offset, header.config_epoch, header.slots
         sender.is_unsaved = header.flags & CANNOT_VOTE != 0
         if header.is_paused and self.myself.primary is sender:
             self.manual.receive_offset(header.offset)

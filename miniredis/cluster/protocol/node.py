@@ -43,6 +43,7 @@ class ClusterNode:
         "_ranges",
         "_were_ranges_read",
         "announced_epoch",
+        "announced_slots",
         "bus_port",
         "client",
         "config_epoch",
@@ -95,6 +96,8 @@ class ClusterNode:
         self.config_epoch = 0
         #: The config epoch in its last frame; a replica sends that of its primary.
         self.announced_epoch = 0
+        #: The slots in its last frame, also those that a higher epoch gives to another node.
+        self.announced_slots: Ranges = ()
         self.created_ms = now_ms
         #: When the unanswered ping was sent; 0: there is none.
         self.ping_sent_ms = 0
