@@ -157,7 +157,9 @@ class Conversion:
 
     async def _replace(self, place) -> None:
         """A client gets the error, and can delete the key."""
-        commands = [f"SELECT {place[0]}", ["DUMP", place[1]], ["DEL", place[1]], ["EXISTS", place[1]]]
-        _, dump, deleted, left = await self.machine.call_all(commands, foreseen=(b"ERR",))
+        select = f"SELECT {place[0]}"
+        _, dump = await self.machine.call_all([select, ["DUMP", place[1]]], foreseen=(b"ERR",))
         is_refused = dump is None or (isinstance(dump, Error) and b"cannot be read" in dump)
+        is_refused = is_refused or not self._is_damaged(place)  # a merge may have copied the bytes before the damage
+        _, deleted, left = await self.machine.call_all([select, ["DEL", place[1]], ["EXISTS", place[1]]])
         self.world.require(is_refused and left == 0, f"{self.machine} answers {dump!r:.80} and {deleted} for {place}")
