@@ -209,7 +209,8 @@ def main() -> int:
     if os.environ.get("PYTHONHASHSEED") != "0":  # it decides the order of keys in tables
         os.execve(sys.executable, sys.orig_argv, os.environ | {"PYTHONHASHSEED": "0"})
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (min(most_files, 10000), most_files))
+    # All machines share this limit, and each disk keeps a further descriptor of each of its files.
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(most_files, 20000), most_files))
     simulate = profiles.profile(options.profile, options.actions, options.workloads)
     if options.having:
         options.seeds = [seed for seed in options.seeds if plan_of(seed, options).has(options.having)]
