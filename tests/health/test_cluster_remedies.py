@@ -428,3 +428,13 @@ async def test_a_move_by_keys_outlasts_a_power_cut(site, seed):
     await source.repeat("GET b", "ASK 3300")
     await target.repeat("CLUSTER INFO", "state:ok")
     assert await target.run("ASKING", "GET b") == b"moved"
+
+
+async def test_a_repeated_order_does_not_spoil_a_forced_election(site):
+    *voters, dead, replica = await site.start_cluster(0, 0, 1, cluster_replica_no_failover="yes")
+    dead.kill()
+    await site.sleep(3)
+    for voter in voters:
+        voter.stall(0.3)
+    await replica.run("CLUSTER FAILOVER FORCE", "CLUSTER FAILOVER FORCE")
+    await replica.shows(1, role="master")

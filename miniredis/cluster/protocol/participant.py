@@ -7,7 +7,7 @@ The rules are those of Redis Cluster; their state machines are in modules of the
 from __future__ import annotations
 
 from miniredis.cluster.protocol.desertion import Desertion
-from miniredis.cluster.protocol.elections import Action, Election, Voter
+from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.heartbeats import TICKS_A_SECOND, Heartbeats
 from miniredis.cluster.protocol.messages import (
@@ -249,6 +249,9 @@ class Participant(Heartbeats):
 
     def start_manual_failover(self, is_forced: bool) -> None:
         """On a replica: CLUSTER FAILOVER and CLUSTER FAILOVER FORCE."""
+        is_voting = self.manual.may_start and self.election.was_asked and self.election.obstacle != Obstacle.EXPIRED
+        if is_forced and is_voting:
+            return  # a new election would lose the votes that are on their way, and get no others for a while
         self.manual.begin(is_forced)
         self.election.restart()
         primary = self.myself.primary
