@@ -180,6 +180,7 @@ class Checker:
         if connection and not connection.id and is_plain and self.injects(command):
             self.injects, self._injected_s = None, self.world.now
             self.mirror.errors += 1
+            self.mirror.copies += 1  # a failed write breaks each WATCH of its keys, even if it is an XACK
             connection.requests[session.commands_run - 1].foreseen = (b"ERR internal error",)
             self.world.reach("a command fails by a defect")
             raise InjectedError
