@@ -430,11 +430,12 @@ async def test_a_move_by_keys_outlasts_a_power_cut(site, seed):
     assert await target.run("ASKING", "GET b") == b"moved"
 
 
-async def test_a_repeated_order_does_not_spoil_a_forced_election(site):
-    *voters, dead, replica = await site.start_cluster(0, 0, 1, cluster_replica_no_failover="yes")
-    dead.kill()
-    await site.sleep(3)
+@pytest.mark.parametrize("order", ["CLUSTER FAILOVER", "CLUSTER FAILOVER FORCE"])
+async def test_a_repeated_order_does_not_spoil_an_election(site, order):
+    *voters, _, replica = await site.start_cluster(0, 0, 1)
     for voter in voters:
-        voter.stall(0.3)
-    await replica.run("CLUSTER FAILOVER FORCE", "CLUSTER FAILOVER FORCE")
+        voter.stall(0.45)
+    for _ in range(2):
+        await replica.run(order)
+        await site.sleep(0.2)
     await replica.shows(1, role="master")

@@ -249,8 +249,7 @@ class Participant(Heartbeats):
 
     def start_manual_failover(self, is_forced: bool) -> None:
         """On a replica: CLUSTER FAILOVER and CLUSTER FAILOVER FORCE."""
-        is_voting = self.manual.may_start and self.election.was_asked and self.election.obstacle != Obstacle.EXPIRED
-        if is_forced and is_voting:
+        if self.manual.may_start and self.election.was_asked and self.election.obstacle != Obstacle.EXPIRED:
             return  # a new election would lose the votes that are on their way, and get no others for a while
         self.manual.begin(is_forced)
         self.election.restart()
