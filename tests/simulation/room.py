@@ -44,8 +44,8 @@ class Room:
         self._oversized: Counter = Counter()
         self._is_adding = self._may_use_reserve = False
         self._refusals = 0
-        #: The server's count of changes, and how many values it had read from the disk at the last of them.
-        self._changes = self._reads = 0
+        #: The server's count of changes, and how many values it had read from the disk before the last of them.
+        self._changes = self._reads = self._latest_reads = 0
         self._client_bytes = 0
         #: The most that the manual has planned for its folder so far, and what an earlier process has left there.
         self._planned_bytes, self._inherited_bytes = 0, machine.disk.used_bytes()
@@ -115,7 +115,8 @@ class Room:
         self._is_adding = False
         self._watch_folder()
         if self._changes != self.engine.effects.dirty:
-            self._changes, self._reads = self.engine.effects.dirty, self.machine.store().misses
+            self._changes, self._reads = self.engine.effects.dirty, self._latest_reads
+        self._latest_reads = self.machine.store().misses
         errors = self.engine.stats.error_counts
         refusals = errors.get(b"OOM", 0) + errors.get(b"EXECABORT", 0)
         if refusals != self._refusals and self.world.now > self._full_s + PROOF_S and self._is_short(0):
