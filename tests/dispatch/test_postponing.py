@@ -134,3 +134,12 @@ def test_a_read_that_updates_its_key_waits_for_a_held_key():
     assert replies(obstacle.client) == []
     obstacle.end()
     assert "not found" in str(replies(obstacle.client))
+
+
+@pytest.mark.parametrize("flush", ["FLUSHALL", "FLUSHDB"])
+def test_a_flush_waits_for_a_held_key(flush):
+    obstacle = Obstacle("held key")
+    send(obstacle.client, flush)
+    assert replies(obstacle.client) == []
+    obstacle.end()
+    assert len(replies(obstacle.client)) == 1

@@ -1,15 +1,15 @@
 """Write locks on keys that MIGRATE is sending to another server.
 
 A command that writes such a key waits, and is checked again after the lock ends, since the key may then belong to
-another node.  So does a command that may write it without naming it: one whose footprint says so, such as a script, or
-one that wakes a blocked client, such as that of BLMOVE.
+another node.  So does a command that may write it without naming it: one whose footprint says so, such as a script; a
+write without keys, such as FLUSHDB; or one that wakes a blocked client, such as that of BLMOVE.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from miniredis.commands.declaration import Command
+from miniredis.commands.declaration import WRITE, Command
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.calls import Call, calls_of, has_key_flags
@@ -72,7 +72,7 @@ class HeldKeys(Rule):
     def _touches(self, call: Call, databases: list[Database]) -> bool:
         if not call.may_write() and not has_key_flags(call.command, "update"):  # CF.COMPACT is declared as a read
             return False
-        if call.command.footprint.writes_other_keys:
+        if call.command.footprint.writes_other_keys or (call.command.flags & WRITE and not call.command.key_specs):
             return True
         for database, key in call.places(databases):
             value = database.table.resident(key)
