@@ -439,3 +439,14 @@ async def test_a_repeated_order_does_not_spoil_an_election(site, order):
         await replica.run(order)
         await site.sleep(0.2)
     await replica.shows(1, role="master")
+
+
+async def test_an_order_during_an_automatic_election_gets_votes(site):
+    *voters, dead, replica = await site.start_cluster(0, 0, 1)
+    election = replica.engine.parts.get(Cluster).participant.election
+    dead.kill()
+    with patch.object(election, "voted"):  # the votes are still on their way
+        await site.until(lambda: all("auth granted" in each.log() for each in voters), 10)
+        await site.sleep(0.01)
+    await replica.run("CLUSTER FAILOVER FORCE")
+    await replica.shows(0.5, role="master")

@@ -55,6 +55,8 @@ class Voter:
     def __init__(self, view: ClusterView, save: Callable[[], bool]) -> None:
         self.view = view
         self._save = save
+        #: The ID of the node that got our last vote.
+        self._chosen = b""
 
     def vote_for(self, candidate: ClusterNode, header: Header) -> bool:
         """Decide whether to vote for the candidate; a vote is saved to disk before this returns True."""
@@ -70,7 +72,7 @@ class Voter:
         if not self._save():
             view.last_vote_epoch = voted_before
             return False
-        primary.voted_ms = view.world.now_ms()
+        primary.voted_ms, self._chosen = view.world.now_ms(), candidate.id
         view.world.log("notice", f"Failover auth granted to {candidate.id.decode()} for epoch {view.current_epoch}")
         return True
 
@@ -91,7 +93,9 @@ class Voter:
         if not primary.has_failed and not header.is_forced:
             return "its primary is up"
         since_ms = view.world.now_ms() - primary.voted_ms
-        if primary.voted_ms and since_ms < view.world.settings.node_timeout_ms * 2:
+        # An operator's order ends the candidate's earlier election, so our vote in that is void.
+        is_repeated = header.is_forced and candidate.id == self._chosen
+        if primary.voted_ms and since_ms < view.world.settings.node_timeout_ms * 2 and not is_repeated:
             return f"can't vote for any replica of {primary.id.decode()} within {since_ms} milliseconds"
         for slot in slots_in(header.slots):
             owner = view.owners[slot]

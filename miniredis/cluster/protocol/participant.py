@@ -250,7 +250,7 @@ class Participant(Heartbeats):
     def start_manual_failover(self, is_forced: bool) -> None:
         """On a replica: CLUSTER FAILOVER and CLUSTER FAILOVER FORCE."""
         if self.manual.may_start and self.election.was_asked and self.election.obstacle != Obstacle.EXPIRED:
-            return  # a new election would lose the votes that are on their way, and get no others for a while
+            return  # a new election would lose the votes that are on their way, and Redis gives no others for a while
         self.manual.begin(is_forced)
         self.election.restart()
         primary = self.myself.primary
