@@ -80,6 +80,8 @@ class LiveLog:
         self.on_fatal: Callable[[str], None] = lambda text: None
         self.on_sync_error: Callable[[], None] = lambda: None
         self.has_child: Callable[[], bool] = lambda: False
+        #: Whether the log lacks a change, so that its later commands would be replayed on other data.
+        self.has_gap: Callable[[], bool] = lambda: False
         self._is_pausing = False
         self._was_on = False
 
@@ -272,13 +274,13 @@ class LiveLog:
     # -- writers
 
     def pause_for_first_base(self) -> None:
-        """Delay writes whose replies would promise more than a log without a base can keep."""
+        """Delay writes whose replies would promise more than a log without a base, or with a gap, can keep."""
         if self._must_pause() and not self._is_pausing:
             self._is_pausing = True
             self.engine.pause.begin(PAUSE_MS, writes_only=True, reason=FOR_FIRST_BASE)
 
     def _must_pause(self) -> bool:
-        return self.log is not None and self.is_writing_first_base() and self.log.promises_replies()
+        return self.log is not None and (self.is_writing_first_base() or self.has_gap()) and self.log.promises_replies()
 
     def resume_writes(self, has_base_failed: bool) -> None:
         """Let writes run once the log has a base, or fail if writing that has failed."""
@@ -286,7 +288,7 @@ class LiveLog:
             self.loss = ""
             self.engine.log("warning", "The new append only file is complete")
             self._trouble_changed()
-        elif self._must_pause() and has_base_failed and not self.loss:
+        elif self._must_pause() and self.is_writing_first_base() and has_base_failed and not self.loss:
             self.note_loss("its first base could not be written")
         if self._is_pausing and (self.loss or not self._must_pause()):
             self._is_pausing = False

@@ -177,3 +177,17 @@ async def test_a_log_that_is_turned_on_later_names_the_files_that_it_leaves_alon
     await server.boot(appendonly="no")
     await server.run("CONFIG SET appendonly yes")
     assert "kept in" in server.log() and "appendonly.aof.7.base.rdb" in server.log()
+
+
+async def test_writes_wait_while_a_synced_log_lacks_a_change(site):
+    server = await site.start(appendonly="yes", appendfsync="always")
+    client = await server.connect("SET a 1")
+    server.disk.failing = {"rename": 1}
+    with server.process.inspected():
+        for listener in server.engine.storage.on_unlogged_change:  # as after a defect in a command without keys
+            listener()
+    client.send("SET a 2")
+    await site.sleep(1)
+    assert await server.run("GET a") == b"1"
+    server.disk.heal()
+    await server.repeat("GET a", "2", within_s=10)
