@@ -36,14 +36,14 @@ CHUNK_NAME: Final = b"=\1"
 HAS_SHORT_LONG: Final = calcsize("l") < 8
 #: Instructions between two checks of the time: about a millisecond.
 HOOK_INSTRUCTIONS: Final = 100_000
-#: Memory limit of Lua in bytes; string.rep may return at most a quarter of it.
+#: Bytes that Lua may hold when it gets a value from Python; string.rep may return at most a quarter of it.
+#: Allocations fail only at one and a half times as much.  That reserve is for Lua's table of strings: any new value can
+#: make Lua move it, and the new table takes up to four ninths of the memory in use.
 MAX_MEMORY: Final = 256 << 20
-#: Reserve for memory that Lua itself needs around a value.
-MARGIN: Final = 256 << 10
 #: Returns a table that keeps a coroutine, and "thread: 0x...": only by that address can C reach lupa's Lua state.
 NEW_COROUTINE: Final = b"local made = coroutine.create(function() end) return {made}, tostring(made)"
-#: Arguments up to this size fit into the reserve, which the bridge checks by itself.
-SMALL_BYTES: Final = 4096
+#: Arguments and replies up to this size fit into the reserve, which the bridge checks by itself.
+SMALL_BYTES: Final = 64 << 10
 #: Size of a table entry without its contents; includes the growth of the table.
 ITEM_BYTES: Final = 128
 #: More keys and arguments are passed as tables.
@@ -89,6 +89,7 @@ class Sandbox:
 
         self.host = host
         self.max_memory = max_memory
+        self._with_reserve = max_memory * 3 // 2
         #: The script has used all memory and is being ended.
         self._is_exhausted = False
         self.memory_error: type[BaseException] = lua51.LuaMemoryError
@@ -101,7 +102,7 @@ class Sandbox:
             encoding=None,
             attribute_filter=_refuse_attribute,
             overflow_handler=float,
-            max_memory=max_memory,
+            max_memory=self._with_reserve,
         )
         self.runtime = runtime
         self._used_bytes: Callable[[], int] = runtime.get_memory_used  # each script needs it: look it up once
@@ -158,7 +159,7 @@ class Sandbox:
         host = self.host
         functions = (host.call_words, host.call, self._exhausted, self._is_over)
         try:
-            return make_bridge(library, *functions, self.memory_error, self.lua_error, self.max_memory - MARGIN)
+            return make_bridge(library, *functions, self.memory_error, self.lua_error, self.max_memory)
         except ImportError:  # this build of lupa does not export the Lua functions
             return None
 
@@ -179,10 +180,10 @@ class Sandbox:
         self._protected(self._prepare, (script_id, bytecode, is_library))
 
     def forget(self, script_id: int) -> None:
-        self._forget(script_id)
+        self._tidy(self._forget, script_id)
 
     def forget_function(self, function_id: int) -> None:
-        self._forget_function(function_id)
+        self._tidy(self._forget_function, function_id)
 
     def run(self, script_id: int, resp: int, keys: list[bytes], argv: list[bytes]) -> object:
         """Run a script; return a plain value, `EncodedReply` or `ErrorReply`.
@@ -287,15 +288,14 @@ class Sandbox:
 
     def has_room_for_reply(self, size: int) -> bool:
         """As `has_room`; the bridge has checked before the command that the reserve is free."""
-        return (size <= MARGIN // 4 and self._enter is not None) or self.has_room(size)
+        return (size <= SMALL_BYTES and self._enter is not None) or self.has_room(size)
 
     def has_room(self, size: int) -> bool:
         """Whether `size` more bytes fit, if necessary after a garbage collection."""
-        most = self.max_memory - MARGIN
-        if self._used_bytes() + size <= most:
+        if self._used_bytes() + size <= self.max_memory:
             return True
-        self._collect()
-        return self.runtime.get_memory_used() + size <= most
+        self._tidy(self._collect)
+        return self.runtime.get_memory_used() + size <= self.max_memory
 
     def _require(self, size: int) -> None:
         if not self.has_room(size):
@@ -311,27 +311,25 @@ class Sandbox:
             self._require(size)
 
     def _exhausted(self) -> bool:
-        """Whether so little memory is left that the script must end, because even a short reply could fail.
-
-        Allocations outside a protected call must never fail, so the limit is raised until the script has ended.
-        """
-        if self.runtime.get_memory_used() <= self.max_memory - MARGIN:
-            return False
-        self.runtime.set_max_memory(self.max_memory + MARGIN)
-        self._collect()
-        if self.runtime.get_memory_used() <= self.max_memory - MARGIN:
-            self.runtime.set_max_memory(self.max_memory)
+        """Whether the script must end because it holds a part of the reserve, so that even a short reply could fail."""
+        if self.has_room(0):
             return False
         self._is_exhausted = True
         return True
 
     def _recover(self) -> None:
         """Reset Lua after a script that used too much memory or was killed in an unusual place."""
-        self.runtime.set_max_memory(self.max_memory + MARGIN)
-        self._reset()
-        self._collect()
-        self.runtime.set_max_memory(self.max_memory)
+        self._tidy(self._reset)
+        self._tidy(self._collect)
         self._is_exhausted = False
+
+    def _tidy(self, function: LuaFunction, *arguments: object) -> None:
+        """Call one of our functions that free memory.  It has no limit, since Lua's collector allocates too."""
+        self.runtime.set_max_memory(0)
+        try:
+            function(*arguments)
+        finally:
+            self.runtime.set_max_memory(self._with_reserve)
 
     def _out_of_memory(self) -> ScriptFailure:
         return ScriptFailure(b"ERR not enough memory", b"", 0, counted=False)

@@ -135,13 +135,14 @@ answer(lua_State *L, int raises)
     int is_plain;
     if (!self->is_inside)
         return fail(L, OUTSIDE, sizeof(OUTSIDE) - 1, raises);
-    if (is_exhausted(L, self)) {
+    words = words_of(L, self, lua_gettop(L), &is_plain); /* first: a collection through lupa empties the stack */
+    if (words != NULL && !is_plain)
+        Py_SETREF(words, PyList_AsTuple(words));
+    if (words != NULL && is_exhausted(L, self)) {
+        Py_DECREF(words);
         lua_rawgeti(L, LUA_REGISTRYINDEX, self->stop);
         lua_call(L, 0, 0); /* raises an error */
     }
-    words = words_of(L, self, lua_gettop(L), &is_plain);
-    if (words != NULL && !is_plain)
-        Py_SETREF(words, PyList_AsTuple(words));
     reply = words == NULL ? NULL : PyObject_CallOneArg(is_plain ? self->call_words : self->call, words);
     Py_XDECREF(words);
     Py_XSETREF(self->reply, reply);

@@ -141,7 +141,7 @@ DIFFERENT: Final[dict[str, str]] = {
         "module|load module|loadex module|unload module|list"
     ),
     "There is no debugger: after YES or SYNC, EVAL replies with an error that says so and closes the connection.": "script|debug",
-    "Lua uses at most 256 MB, a pattern has at most 2,000 bytes, and unpack returns at most 7,999 values.  An"
+    "Lua uses at most 384 MB, a pattern has at most 2,000 bytes, and unpack returns at most 7,999 values.  An"
     " error in a tail call may name no line.": (
         "eval eval_ro evalsha evalsha_ro script|load fcall fcall_ro function|load function|restore"
     ),

@@ -55,6 +55,13 @@ return "userdata " .. tostring(count.userdata) .. ", threads " .. tostring(count
 """
 NO_GLOBAL, READONLY, KILLED, MEMORY = "nonexistent global", "readonly table", "killed", "not enough memory"
 ENDLESS = "function() while true do end end"
+#: Lua's collector allocates the smaller table of strings before it frees the larger one.
+SHRINKING = """
+local s, t = ("x"):rep(200000), {}
+for i = 1, 300000 do t[i] = tostring(i) end
+t = {} collectgarbage()
+for i = 1, 1000 do t[i] = s .. i %s end
+"""
 
 #: name -> (script, text that the outcome must contain; several texts are separated by |)
 PROBES: dict[str, tuple[bytes | str, str]] = {
@@ -189,6 +196,13 @@ PROBES: dict[str, tuple[bytes | str, str]] = {
         'local t = {} while true do local ok = pcall(function() for i = 1, 1e6 do t[#t + 1] = ("x"):rep(64) .. #t end end) '
         'redis.pcall("kilobytes") if not ok then break end end return "survived"',
         "survived|" + KILLED + "|" + MEMORY,
+    ),
+    "full memory when the table of strings shrinks": (SHRINKING % "", MEMORY),
+    "full memory when the table of strings shrinks in a command": (SHRINKING % 'redis.call("GET", "x")', MEMORY),
+    "a command when memory is full of garbage": (
+        'local s = ("x"):rep(200000) pcall(function() local t = {} for i = 1, 1000 do t[i] = s .. i end end) '
+        'return redis.call("GET", "x")',
+        "OK",
     ),
     "full memory and short answers": (
         """

@@ -30,6 +30,7 @@ def test_every_probe_is_contained(batch: int, has_bridge: bool, lua_bridge: Modu
         capture_output=True,
         text=True,
         check=False,
+        timeout=MAX_SECONDS * len(names),  # a failed allocation inside lupa leaves it waiting for the GIL
     )
     lines = [json.loads(line) for line in child.stdout.splitlines()]
     assert child.returncode == 0, (child.returncode, lines[-1:], child.stderr[-2000:])
