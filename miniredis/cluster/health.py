@@ -7,6 +7,7 @@ from typing import Final
 
 from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.local_node import LocalNode
+from miniredis.cluster.ownership.record import Kind, slots_of
 from miniredis.cluster.protocol.elections import Obstacle
 from miniredis.cluster.protocol.membership import OWN_ID
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, NOFAILOVER, PFAIL, ClusterNode
@@ -49,6 +50,10 @@ WITH_DATA: Final = (
 KEPT_REMEDY: Final = (
     "Save those that you need with MIGRATE, as the log describes.  Delete the others with CLUSTER FLUSHSLOT for each "
     "slot.  To make this node a replica, run FLUSHALL on it if it owns no slots, and then CLUSTER REPLICATE."
+)
+STRAY_REMEDY: Final = (
+    "To save them, run here CLUSTER SETSLOT slot IMPORTING with the ID of the owner, MIGRATE to the owner the keys "
+    "that CLUSTER GETKEYSINSLOT lists, and run CLUSTER SETSLOT slot STABLE.  CLUSTER FLUSHSLOT deletes the rest."
 )
 NO_TAKEOVER: Final = ProblemKind(
     "cluster_failover_stuck",
@@ -185,7 +190,8 @@ class ClusterHealth:
     def does_each_open_slot_move(self) -> Iterator[Finding]:
         view, now_ms, before = self.view, self.world.now_ms(), self._progress
         self._progress, kept = {}, self.world.record.kept()
-        for state, slots, sign in (("migrating", view.migrating_to, -1), ("importing", view.importing_from, 1)):
+        states = ("migrating", view.migrating_to, -1), ("importing", view.importing_from, 1), ("", self._strays(), -1)
+        for state, slots, sign in states:
             for slot in slots if view.myself.is_primary else ():
                 keys = sign * self.world.keys_in(slot)
                 self._progress[slot] = before[slot] if slot in before and keys <= before[slot][0] else (keys, now_ms)
@@ -193,8 +199,20 @@ class ClusterHealth:
             if hidden := [each for each in idle if kept >> each & 1]:
                 cause = f"This node keeps hidden keys of other nodes' slots, as importing: {_shown(ranges_of(hidden))}"
                 yield Finding(OPEN_SLOT, "kept", cause, KEPT_REMEDY)
-            if idle := [each for each in idle if not kept >> each & 1]:
-                yield Finding(OPEN_SLOT, state, f"These slots are {state}, but no key moves: {_shown(ranges_of(idle))}")
+            shown = _shown(ranges_of([each for each in idle if not kept >> each & 1]))
+            if shown and state:
+                yield Finding(OPEN_SLOT, state, f"These slots are {state}, but no key moves: {shown}")
+            elif shown:
+                cause = f"This node has keys that no client can reach, as after a cancelled move, in the slots: {shown}"
+                yield Finding(OPEN_SLOT, "stray", cause, STRAY_REMEDY)
+
+    def _strays(self) -> list[int]:
+        """The slots of other nodes in which we have hidden keys that are neither being imported nor deleted."""
+        world, record = self.world, self.world.record
+        known = record.owned | record.copies | record.slots(Kind.IMPORTING)
+        known |= mask_of(ranges_of({*world.importing, *self.view.importing_from}))
+        strays = world.foreign and world.foreign & world.used_mask() & ~known
+        return [slot for slot in slots_of(strays) if self.view.owners[slot] is not None]
 
     def is_the_slot_record_readable(self) -> Iterator[Finding]:
         if self.world.notes.texts.get(RECORD_NOTE) and not self.world.stored_record().shard_id:

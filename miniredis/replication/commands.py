@@ -13,6 +13,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.engine_commands.debug_commands import add_subcommand
+from miniredis.replication.handshake import FOLLOWS_NODE
 from miniredis.replication.info import role_reply
 from miniredis.replication.logins import CAPABILITY
 from miniredis.replication.replica import Replica
@@ -188,9 +189,10 @@ def _check_may_follow(ctx: Context, replication: ServerReplication, replication_
     if replication.failover.is_on():
         raise ReplyError(b"NOMASTERLINK Can't SYNC while failing over")
     session = session_of(ctx)
-    is_fetching = False
+    replica, is_fetching = replication.primary.introduce(session), False
+    if replica.followed_id not in (b"", replication.cluster_node_id()):
+        raise ReplyError(b"NOMASTERLINK This server is not the cluster node that the replica follows")
     if replication.group is not None:
-        replica = replication.primary.introduce(session)
         replication.group.admission.admit(replica, replication_id)
         is_fetching = replication.group.admission.is_fetching(replica)
     if engine_of(ctx).role.is_replica and not replication.is_link_up() and not is_fetching:
@@ -336,6 +338,8 @@ def _introduce(ctx: Context, replica: Replica, option: bytes, value: bytes) -> N
             replica.knows_second_id = True
         elif value.startswith(b"sync:"):
             replica.claim = value
+        elif value.startswith(FOLLOWS_NODE):
+            replica.followed_id = value.removeprefix(FOLLOWS_NODE)
     elif option == b"version":
         replica.version = _version(value)
     elif option == b"rdb-only":

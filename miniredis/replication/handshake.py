@@ -30,6 +30,9 @@ class Outcome(Enum):
 
 #: The version that we announce: primaries choose a format that it can read, and we read all formats of this Valkey.
 FORMAT_VERSION: Final = b"9.2.0"
+#: A capability that other servers ignore, with the ID of the cluster node that the replica means to follow.  A primary
+#: that has restarted without its nodes.conf has another ID, and would give its replicas old data or none.
+FOLLOWS_NODE: Final = b"node:"
 RETRY_ERRORS: Final = (b"-NOMASTERLINK", b"-LOADING", b"-MASTERDOWN", b"-BUSY")
 NEEDS_NAME: Final = (b"-NOAUTH", b"-NOPERM", b"-ERR operation not permitted")
 

@@ -12,7 +12,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import is_first_release_sync
 from miniredis.formats.newer_redis import precedes_newer_redis
 from miniredis.replication.connection import LinkState, PrimaryConnection
-from miniredis.replication.handshake import Outcome, introduce
+from miniredis.replication.handshake import FOLLOWS_NODE, Outcome, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
 from miniredis.replication.interfaces import EndedConnection
 from miniredis.replication.problems import REPLICA_DIFFERS
@@ -44,9 +44,11 @@ class PrimaryLink(PrimaryConnection):
         self.heard_ms = self.now_ms()
         handshake = introduce(self.engine.config, self.log_attempt)
         handshake.asks_failover = self.asks_failover
-        guard = self.guard
+        guard, replication = self.guard, self.engine.role.replication
         if guard is not None:
             handshake.capability, handshake.identity = guard.introduction(link.peer, link.local)
+        elif replication is not None and replication.cluster_primary_id() != replication.cluster_node_id():
+            handshake.capability = FOLLOWS_NODE + replication.cluster_primary_id()
         if self.history.is_whole and self.history.backlog is not None and (guard is None or guard.may_continue()):
             handshake.replication_id = self.history.id
             handshake.offset = self.history.offset()
@@ -270,9 +272,8 @@ class PrimaryLink(PrimaryConnection):
             self.put_off(f"Failed trying to load the MASTER synchronization DB: {problem}", UNREADABLE_PAUSE_MS)
             return
         except OSError as trouble:
-            self.retry(
-                f"Failed trying to load the MASTER synchronization DB from disk: {trouble.strerror}", STORE_REMEDY
-            )
+            cause = f"Failed trying to load the MASTER synchronization DB from disk: {trouble.strerror}"
+            self.retry(cause, f"Check the disk.  {STORE_REMEDY}")
             return
         if incoming.may_step():
             self._schedule(self._load)

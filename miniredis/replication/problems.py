@@ -77,6 +77,11 @@ REMEDIES: Final = (
     ),
     (("not connected with my master",), CHAIN_REMEDY),
     (
+        ("is not the cluster node",),
+        "Start the primary as a cluster node with its own folder, or correct its cluster-announce-port.  If its "
+        "nodes.conf is lost, do what cluster_link_failing says: this replica has kept its data.",
+    ),
+    (
         ("NOMASTERLINK", "LOADING", "MASTERDOWN", "BUSY", "Not following MASTER"),
         "The primary runs. If this cause has no advice, see INFO problems there.",
     ),

@@ -30,6 +30,8 @@ class Replica(Reader):
         self.wants_nothing = False
         #: Its capability for min-sync-replicas; empty if it does not take part.
         self.claim: bytes = b""
+        #: The ID of the cluster node that it means to follow; empty if it has named none.
+        self.followed_id: bytes = b""
         #: The value of its REPLCONF member, and its ID in our group; empty if it has none.
         self.identity: bytes = b""
         self.member_id: bytes = b""

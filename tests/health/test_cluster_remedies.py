@@ -161,15 +161,50 @@ async def test_a_move_was_begun_and_forgotten(site):
 
 
 @ends_healthy
+async def test_a_move_was_cancelled_after_a_key_had_moved(site):
+    target, source = await site.start_cluster(0, 0)
+    await source.repeat("SET a 1")
+    await target.run(f"CLUSTER SETSLOT 15495 IMPORTING {source.node_id()}")
+    await source.run(f"CLUSTER SETSLOT 15495 MIGRATING {target.node_id()}", f"MIGRATE {target.host} 6379 a 0 5000")
+    await everywhere(site, "CLUSTER SETSLOT 15495 STABLE")
+    assert await source.run("GET a") is None
+    await lists(target, "cluster_slot_open", "no client can reach", ": 15495", "IMPORTING", "MIGRATE", "STABLE")
+    await target.run(f"CLUSTER SETSLOT 15495 IMPORTING {source.node_id()}", f"MIGRATE {source.host} 6379 a 0 5000")
+    await target.run("CLUSTER SETSLOT 15495 STABLE")
+    assert await source.run("GET a") == b"1"
+
+
+@ends_healthy
+@pytest.mark.parametrize("is_node", ["yes", "no"])
+async def test_a_primary_has_restarted_with_an_empty_folder(site, is_node):
+    primary, replica = await site.start_cluster(1)
+    forget = f"CLUSTER FORGET {primary.node_id()}"
+    await primary.repeat("SET a 1")
+    await replica.repeat("DBSIZE", "1")
+    primary.kill()
+    primary.replace_folder(None)
+    await primary.boot(cluster_enabled=is_node)
+    await lists(replica, "primary_link", "is not the cluster node", "its own folder", "cluster_link_failing")
+    await lists(replica, "cluster_link_failing", "CLUSTER FAILOVER TAKEOVER")
+    await replica.run("CLUSTER FAILOVER TAKEOVER", forget)
+    await replica.repeat("GET a", "1")
+    primary.kill()
+
+
+@ends_healthy
 async def test_a_primary_has_lost_its_nodes_conf(site):
     primary, replica = await site.start_cluster(1)
     forget = f"CLUSTER FORGET {primary.node_id()}"
+    await primary.repeat("SAVE")
+    await primary.repeat("SET a later")
+    await replica.repeat("DBSIZE", "1")
     primary.kill()
     (primary.folder / "nodes.conf").unlink()
     await primary.boot()
     await lists(replica, "cluster_link_failing", "another ID", "TAKEOVER", "replica_has_data:1", "FORGET")
     await lists(replica, "primary_address", "CLUSTER FAILOVER TAKEOVER")
     await replica.run("CLUSTER FAILOVER TAKEOVER", forget, f"CLUSTER MEET {primary.host} 6379")
+    await replica.repeat("GET a", "later")
 
 
 @ends_healthy

@@ -58,6 +58,8 @@ async def test_a_replica_replaces_its_dead_primary_which_then_follows_it(site, o
         await replica.boot()
     await replica.run(f"CLUSTER MEET {other.host} 6379")
     await lists(replica, "cluster_failover_stuck", "data of the failed primary", "CLUSTER FAILOVER FORCE")
+    await site.sleep(11)
+    assert "cluster_inquiry_failing" not in str(await replica.run("INFO problems"))
     for asked in (other, replica):
         assert f"{replica.host}:6379 has keys in them" in str(await asked.reply("FT.SEARCH i word"))
 

@@ -12,7 +12,7 @@ from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.migration.node_login import ask_once
 from miniredis.cluster.ownership.ownership import Ownership
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, format_mask, parse_record
-from miniredis.cluster.protocol.node import ClusterNode
+from miniredis.cluster.protocol.node import FAIL, NOADDR, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.resp.errors import ReplyError
@@ -125,7 +125,8 @@ class Inquiries:
 
     def _note_answer(self, node: ClusterNode, reply: object) -> None:
         problems = self.world.engine.problems
-        if isinstance(reply, bytes) or keeps_no_record(reply):
+        is_silent = node.flags & (PFAIL | FAIL | NOADDR) or node.link_failure  # cluster_link_failing has the remedy
+        if isinstance(reply, bytes) or keeps_no_record(reply) or is_silent:
             problems.remove(UNANSWERED, node.id.decode())
             return
         reason = reply.code().decode(errors="replace") if isinstance(reply, ReplyError) else "no answer"
