@@ -7,7 +7,7 @@ failed to deliver, and get an error while it still fails.
 
 from __future__ import annotations
 
-import math
+from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
@@ -18,11 +18,13 @@ from miniredis.modules.json.value import JsonValue
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 
+#: The size of an entry of a Python set.
+SET_ENTRY_BYTES: Final = 48
+
 
 class Deadlines:
     """The keys of an index by the time of their next expiry, in Unix milliseconds.
 
-    An expired key stays, with an infinite time, until it is deleted: the primary may yet give it a later expiry.
     `condition` is the filter of the index.
     """
 
@@ -33,6 +35,10 @@ class Deadlines:
         self._other_fields += [] if condition is None else condition.names
         self._keys = SortedSet(EncodingLimits())
         self._keys.become_skiplist()
+        #: The keys that have expired wholly or in part, until that is deleted: the primary may yet give it a later
+        #: expiry, or our clock may be set back.  `_expired_ms` is the latest time at which one was found.
+        self._expired: set[bytes] = set()
+        self._expired_ms = 0
         #: Whether a key had expired when the last query began, and has not been indexed again yet.
         self.has_due = False
         self._query_ms: float = 0.0
@@ -41,24 +47,32 @@ class Deadlines:
         self.read_error = b""
 
     def memory(self) -> int:
-        return self._keys.memory() if self._keys.size() > 0 else 0
+        return (self._keys.memory() if self._keys.size() > 0 else 0) + len(self._expired) * SET_ENTRY_BYTES
 
     def note(self, database: Database, key: bytes) -> None:
         """Read the next expiry of a key that has changed."""
+        if self._expired:
+            self._expired.discard(key)
         if self._keys.size() == 0 and database.table.expiring() == 0 and database.volatile_keys.size() == 0:
             return
         at_ms = self._next_ms(database, key)
-        if at_ms < 0:
-            self._keys.remove(key)
+        if at_ms > database.clock.now_ms:
+            self._keys.put(key, float(at_ms))
         else:
-            self._keys.put(key, float(at_ms) if at_ms > database.clock.now_ms else math.inf)
+            self._keys.remove(key)
+            if at_ms >= 0:
+                self._note_expired(key, database.clock.now_ms)
         if self.has_due:
             self._look()
 
+    def _note_expired(self, key: bytes, now_ms: int) -> None:
+        self._expired.add(key)
+        self._expired_ms = max(self._expired_ms, now_ms)
+
     def has_expired(self, database: Database, key: bytes) -> bool:
-        """Whether the key or one of its fields has expired since `note`, or the key had expired by then."""
+        """Whether the key or one of its fields has expired since `note`, or had expired by then."""
         at_ms = self._keys.score(key)
-        return at_ms is not None and (at_ms == math.inf or at_ms <= database.clock.now_ms)
+        return key in self._expired or (at_ms is not None and at_ms <= database.clock.now_ms)
 
     def has_passed(self, now_ms: int) -> bool:
         """Whether a key or a field that is still in the index has expired."""
@@ -89,6 +103,11 @@ class Deadlines:
             raise UnavailableValue(self.read_error)
 
     def begin_query(self, now_ms: int) -> None:
+        if now_ms < self._expired_ms:
+            for key in sorted(self._expired):
+                self._keys.put(key, 0.0)
+            self._expired.clear()
+            self._expired_ms = 0
         if self._keys.size() > 0:
             self._query_ms = float(now_ms)
             self._look()
@@ -120,6 +139,7 @@ class Deadlines:
         now_ms = database.clock.now_ms
         times = [value.next_expiry_ms()]
         if times[0] <= now_ms:
+            self._note_expired(key, now_ms)
             # Check only the fields that the index reads: a hash may have very many.
             times = [value.expiry_of(field.path) for field in self._definition.fields]
             times += [value.expiry_of(name) for name in self._other_fields if name]
