@@ -2,6 +2,7 @@ import shutil
 from unittest.mock import patch
 
 import pytest
+from twisted.internet.defer import Deferred
 
 from health.mistakes import (
     PASSWORDS,
@@ -12,6 +13,7 @@ from health.mistakes import (
     everywhere,
     lists,
     mended,
+    start_pair,
     stays_healthy,
 )
 from miniredis.cluster.bus.bus import BusProtocol
@@ -334,6 +336,27 @@ async def test_a_search_does_not_leave_out_a_busy_node_that_sends_no_greeting(si
         await site.sleep(20)
         assert isinstance(await node.reply("FT.SEARCH i word", within_s=30), Error)
     busy.kill()
+
+
+async def test_a_search_fails_if_its_node_is_reset_while_it_waits_for_a_shard(site):
+    node, busy = await site.start_cluster(0, 0, cluster_require_full_coverage="no")
+    await node.repeat(CREATE_INDEX)
+    await busy.run("HSET a t word")
+    with site.cut(node, busy):
+        asked = Deferred.fromCoroutine(node.reply("FT.SEARCH i word", within_s=30))
+        await site.sleep(0.2)
+        await node.run("CLUSTER RESET")
+        assert "TRYAGAIN" in str(await asked)
+
+
+@pytest.mark.parametrize("expiry", ["EXPIRE a 600", "HEXPIRE a 600 FIELDS 1 t"])
+async def test_a_replica_finds_a_document_again_after_its_clock_was_ahead(site, expiry):
+    primary, replica = await start_pair(site)
+    await primary.run(CREATE_INDEX, "HSET a t word u other", expiry, "SET last 1")
+    await replica.repeat("DBSIZE", "2")
+    for error_s, found in ((3600, [0]), (0, [1, b"a"])):
+        replica.clock_error_s = error_s
+        assert await replica.run("FT.SEARCH i word NOCONTENT") == found
 
 
 async def test_an_empty_replica_of_a_forgotten_primary_lets_no_search_fail(site):
