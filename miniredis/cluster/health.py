@@ -30,8 +30,8 @@ NO_ADDRESS: Final = ProblemKind(
 )
 UNSERVED: Final = ProblemKind(
     "cluster_slots_unserved",
-    "If their primary still runs, join it with CLUSTER MEET.  Otherwise give them to a primary with CLUSTER "
-    "ADDSLOTSRANGE, or run redis-cli --cluster fix.",
+    "If their primary still runs, join it with CLUSTER MEET; if it has dropped them itself, run CLUSTER ADDSLOTSRANGE "
+    "there.  Otherwise give them to a primary with CLUSTER ADDSLOTSRANGE, or run redis-cli --cluster fix.",
     grace_ms=10_000,
 )
 OPEN_SLOT: Final = ProblemKind(
@@ -44,8 +44,8 @@ BAD_RECORD: Final = ProblemKind(
 )
 #: A failover to a node without the data would empty the others.
 WITH_DATA: Final = (
-    "a replica whose INFO shows replica_has_data:1, or else to a node whose INFO problems says that it has data of the "
-    "failed primary"
+    "a replica whose INFO shows replica_has_data:1, if possible one with keys, or else to a node whose INFO problems "
+    "says that it has data of the failed primary"
 )
 KEPT_REMEDY: Final = (
     "Save those that you need with MIGRATE, as the log describes.  Delete the others with CLUSTER FLUSHSLOT for each "
@@ -67,6 +67,7 @@ VOTE_MISSING: Final = ProblemKind("cluster_vote_missing", "INFO problems on that
 
 OBSTACLES: Final = {
     Obstacle.DATA_AGE: "The data of this replica is older than cluster-replica-validity-factor allows.",
+    Obstacle.NO_KEYS: "This replica has no keys since its start, and waits for another one that may have keys.",
     Obstacle.WAITING_MEMBERS: "Too many members of its min-sync-replicas group are missing.",
 }
 UNREACHABLE: Final = PFAIL | FAIL | NOADDR
@@ -164,7 +165,9 @@ class ClusterHealth:
             cause = f"{missing} slots have no owner, so this node refuses {effect}: {_shown(ranges)}"
             is_alone = not primaries and len(view.nodes) == 1
             remedy = "Join this node to its cluster with CLUSTER MEET, or give it the slots with CLUSTER ADDSLOTSRANGE."
-            yield Finding(UNSERVED, "", cause, remedy if is_alone else self._remedy_by_replica())
+            if not is_alone:
+                remedy = self._remedy_by_own_keys(mask_of(ranges)) or self._remedy_by_replica()
+            yield Finding(UNSERVED, "", cause, remedy)
         for node in primaries:
             if node.flags & (PFAIL | FAIL):
                 cause = (
@@ -173,6 +176,13 @@ class ClusterHealth:
                 remedy = "Start that node; cluster_link_failing says why it is missed.  "
                 remedy += f"{self._rivalry(node)}{_if_gone(node)}"
                 yield Finding(UNSERVED, node.id.decode(), cause, remedy)
+
+    def _remedy_by_own_keys(self, slots: int) -> str:
+        """The remedy for slots without an owner if this primary has dropped some while it had keys; else empty."""
+        record = self.world.record
+        if self.view.myself.is_replica or not slots & record.given & ~record.copies & self.world.used_mask():
+            return ""
+        return "This node has dropped such slots, and still has keys of them.  Run CLUSTER ADDSLOTSRANGE here."
 
     def _remedy_by_replica(self) -> str:
         """The remedy for slots without an owner if the replica of a forgotten primary runs; else empty."""

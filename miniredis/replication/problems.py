@@ -21,7 +21,9 @@ REPLICATION_STOPPED: Final = ProblemKind(
     "Give this replica the release, the modules and the number of databases of its primary, and restart it.",
 )
 REPLICA_DIFFERS: Final = ProblemKind(
-    "replica_differs", "Only a full sync mends the data. Restart this replica without its files."
+    "replica_differs",
+    "Only a full sync mends the data.  While master_link_status is up, restart this replica without its files.  If the "
+    "primary is gone, keep them: they may be the last copy.",
 )
 TORN_DATA: Final = ProblemKind(
     "torn_data", "Wait for the next full sync. To use the data as it is, set replica-ignore-command-errors to yes."

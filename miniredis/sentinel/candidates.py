@@ -7,6 +7,7 @@ never in a verdict: a sentinel must not warn of a failover that it would make.
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Final
 
 from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.state import Sentinel
@@ -22,6 +23,11 @@ class Objection(StrEnum):
     PRIORITY = "It has priority 0, by replica-priority or because its replication has stopped"
     OUTDATED = "It has lost its primary too long ago"
     NO_DATA = "It has never had the data"
+    NO_KEYS = "It has no keys and has not been in step, while another server may have keys"
+
+
+#: Such a replica would empty the other servers.
+WITHOUT_DATA: Final = (Objection.NO_DATA, Objection.NO_KEYS)
 
 
 def objection(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: int) -> Objection | None:
@@ -39,7 +45,9 @@ def objection(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: 
         return Objection.PRIORITY
     if replica.primary_link_down_ms > _longest_link_down_ms(primary, now_ms):
         return Objection.OUTDATED
-    return Objection.NO_DATA if replica.lacks_data() else None
+    if replica.lacks_data():
+        return Objection.NO_DATA
+    return Objection.NO_KEYS if replica.may_lack_keys() else None
 
 
 def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
@@ -54,7 +62,8 @@ def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
 def holder_of_data(primary: Instance) -> Instance | None:
     """A replica that answers and has the data, whatever else speaks against its promotion."""
     answering = [each for each in primary.replicas.values() if each.is_connected and each.info_ms and not each.is_down]
-    return next((each for each in answering if not each.lacks_data() and not each.is_alias_of(primary)), None)
+    holders = [each for each in answering if not each.lacks_data() and not each.may_lack_keys()]
+    return next((each for each in holders if not each.is_alias_of(primary)), None)
 
 
 def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_forced: bool = False) -> Instance | None:
@@ -66,7 +75,7 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     judged = {each: objection(sentinel, primary, each, now_ms) for each in primary.replicas.values()}
     good = [each for each, found in judged.items() if found is None]
     if not good and is_forced and primary.is_down and holder_of_data(primary) is None:
-        good = [each for each, found in judged.items() if found is Objection.NO_DATA]
+        good = [each for each, found in judged.items() if found in WITHOUT_DATA]
     return min(good, key=_rank, default=None)
 
 
@@ -78,7 +87,12 @@ def _rank(replica: Instance) -> tuple[object, ...]:
     """
     follows = replica.follows_primary()
     has_other_data = (replica.has_strayed or not follows) and replica.has_other_origin(is_sure=follows)
-    doubts = replica.is_new, has_other_data, replica.differs, not replica.sync.takes_part()
+    doubts = (
+        replica.is_new,
+        has_other_data or replica.has_other_history(),
+        replica.differs,
+        not replica.sync.takes_part(),
+    )
     priority, lag, *names = worth(replica)
     return doubts, priority, lag, not follows, replica.is_over_limit, names
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from miniredis.dispatch.problems import Finding, ProblemKind
-from miniredis.sentinel.candidates import Objection, holder_of_data, objection
+from miniredis.sentinel.candidates import WITHOUT_DATA, Objection, holder_of_data, objection
 from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.quorum import check_quorum
 from miniredis.sentinel.state import Sentinel, address_text
@@ -150,23 +150,29 @@ def _link_remedy(instance: Instance, cause: str) -> str:
         followed = address_text(instance.primary_host, instance.primary_port)
         return f"It follows {followed}.  Watch that server instead, with SENTINEL REMOVE {name} and SENTINEL MONITOR."
     if instance.address.port == 0:
-        return f"If it has restarted with a new ID, or is gone for good, send SENTINEL RESET {name} to each sentinel."
+        return f"If it has restarted with a new ID, or is gone for good, {_reset(instance.primary or instance)}"
     start = "Start that server, or check the network."
     if instance.primary is None:
         return f"{start}  If the address is wrong, correct it with SENTINEL REMOVE {name} and SENTINEL MONITOR."
     if _link_failure(instance.primary):
-        return start  # SENTINEL RESET would forget the replicas, which only the primary can name again
+        return start
     prefix = "sentinel " if instance.kind == Role.SENTINEL else "replica-"
     return (
         f"{start}  If the address is wrong, correct {prefix}announce-ip and {prefix}announce-port there.  After that, "
-        f"or if it is gone for good, send SENTINEL RESET {name} to each sentinel."
+        f"or if it is gone for good, {_reset(instance.primary)}"
     )
+
+
+def _reset(primary: Instance) -> str:
+    """SENTINEL RESET forgets the replicas, which only the primary can name again."""
+    wait = "wait until a primary runs, and " if _link_failure(primary) else ""
+    return f"{wait}send SENTINEL RESET {primary.name} to each sentinel."
 
 
 def _alias_remedy(primary: Instance) -> str:
     return (
-        "Give each replica an address of its own in replica-announce-ip and replica-announce-port.  Then send SENTINEL "
-        f"RESET {primary.name} to each sentinel."
+        "Give each replica an address of its own in replica-announce-ip and replica-announce-port.  Then "
+        f"{_reset(primary)}"
     )
 
 
@@ -180,7 +186,7 @@ def _has_left_again(sentinel: Sentinel, primary: Instance, replica: Instance) ->
 
 def _contest_remedy(primary: Instance) -> str:
     return (
-        f"If it belongs there, send SENTINEL RESET {primary.name} to each sentinel now.  If not, correct its "
+        f"If it belongs there, {_reset(primary)}  If not, correct its "
         "replicaof, and reset the sentinels of that server while it follows this primary."
     )
 
@@ -236,10 +242,10 @@ def _quorum_remedy(primary: Instance) -> str:
             f"SENTINEL SET {name} quorum, or start more sentinels.  Each must watch this primary as {name}, and have "
             "its own myid."
         )
-    return (
-        "Start the missing sentinels, and mend their problems.  If some are gone for good, send SENTINEL RESET "
-        f"{name} to the others, and lower the quorum."
-    )
+    start = "Start the missing sentinels, and mend their problems.  If some are gone for good,"
+    if primary.is_down:
+        return f"{start} send SENTINEL FAILOVER {name} here, which needs no votes."
+    return f"{start} send SENTINEL RESET {name} to the others, and lower the quorum."
 
 
 def _why_no_voter(sentinel: Sentinel, other: Instance, now_ms: int) -> str:
@@ -301,11 +307,12 @@ def _explain(primary: Instance, replica: Instance, found: Objection) -> tuple[st
         return _first_refusal(replica), _refusal_remedy(replica)
     if found is Objection.PRIORITY:
         return found, f"Set replica-priority above 0 on a replica.  If it is already: {see_there}"
-    if found is Objection.NO_DATA and primary.is_down and (holder := holder_of_data(primary)) is not None:
+    if found in WITHOUT_DATA and primary.is_down and (holder := holder_of_data(primary)) is not None:
         return (
             found,
             f"The {_title(holder)} has the data: set its replica-priority above 0, or send it REPLICAOF NO ONE.",
         )
-    if found is Objection.NO_DATA and primary.is_down:
-        return found, f"Start the primary.  If its data is gone for good, send SENTINEL FAILOVER {primary.name}."
+    if found in WITHOUT_DATA and primary.is_down:
+        start = "Start the primary, or a replica that is down."
+        return found, f"{start}  If their data is gone for good, send SENTINEL FAILOVER {primary.name}."
     return found, see_there

@@ -22,13 +22,14 @@ class Information:
         self.is_data_guessed = False
         #: None if the server keeps no record, or has only guessed it.
         self.origin: bytes | None = None
+        self.has_keys = False
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
         self.primary_port = 0
         self.primary_link_up = False
-        #: Whether the link to that address has ever been up; only miniredis tells it.
-        self.has_synced = False
+        #: Whether the link to that address has ever been up; None if the server does not tell it, like Redis.
+        self.has_synced: bool | None = None
         #: Whether its link has last been up to another address; a restart forgets that.
         self.has_strayed = False
         self.primary_link_down_ms = 0
@@ -80,6 +81,7 @@ def read_information(text: bytes) -> Information:
             found.differs |= value.startswith(b"kind=replica_differs,")
         else:
             _read_sync(found.sync, name, value)
+    found.has_keys = b":keys=" in text
     found.lacks_data = record == b"0" if record else _seems_to_lack_data(found, text)
     found.is_data_guessed = record == b"-1"
     if found.is_data_guessed:
@@ -89,7 +91,7 @@ def read_information(text: bytes) -> Information:
 
 def _seems_to_lack_data(found: Information, text: bytes) -> bool:
     """Whether a Redis or Valkey has no keys and has not replicated since its start.  These keep no record."""
-    if b":keys=" in text:
+    if found.has_keys:
         return False
     if found.role == Role.PRIMARY:
         return b"repl_backlog_active:0" in text

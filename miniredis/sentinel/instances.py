@@ -275,6 +275,13 @@ class Instance:
         #: Of a primary: the origins of the data that it has served, also before restarts and failovers.  Its replicas
         #: tell them too, so they are known even if the primary has ended before it was asked.
         self.origins: set[bytes] = set()
+        #: Of a primary: the replication IDs that it has had, for data without an origin.
+        self.histories: set[bytes] = set()
+        self.has_keys = False
+        #: Whether its link to the primary has been up since its start, so that its data has come from there.
+        self.was_in_step = False
+        #: Whether the primary had keys at its last INFO, but did not list this replica as online.
+        self.has_missed_keys = False
         self.is_over_limit = self.differs = False
         self.primary_changed_ms: int = now_ms
         #: The server outside of the group from which this sentinel has last ordered it back, and when.
@@ -324,6 +331,26 @@ class Instance:
         """
         is_stranger = self.is_new or not self.follows_primary()
         return self.reports_no_data or (is_stranger and self.has_other_origin(is_sure=True))
+
+    def may_lack_keys(self) -> bool:
+        """Whether this replica is empty while another server of the group may have keys.
+
+        Its record is no help if it has not been in step: its files may be older than the first key, or a client may
+        have flushed it while it was a primary.  Offsets are no help either, since a restart from a log loses them.
+        """
+        if self.has_keys or self.was_in_step or self.primary is None:
+            return False
+        others = [each for each in self.primary.replicas.values() if each is not self and not each.lacks_data()]
+        return self.has_missed_keys or any(
+            each.has_keys or not each.info_ms or not each.is_connected or each.is_down for each in others
+        )
+
+    def has_other_history(self) -> bool:
+        """Whether it has strayed to data that no origin names, and that has none of the primary's replication IDs."""
+        primary = self.primary
+        if primary is None or not self.has_strayed or (self.origin and self.origin in primary.origins):
+            return False
+        return len(primary.histories) > 0 and self.sync.replication_id not in primary.histories
 
     def is_alias_of(self, other: Instance) -> bool:
         """Whether the same primary answers at both addresses.  Servers of tests may share their run id."""

@@ -220,6 +220,9 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
         )
     ):
         info_period_ms = min(info_period_ms, 1000)
+    for replica in instance.replicas.values():
+        if not (replica.is_connected or replica.has_keys or replica.has_missed_keys):
+            info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica will lack
     ping_period_ms = min(instance.settings.down_after_ms, timing["ping-period"])
     is_due = instance.kind != Role.SENTINEL and (not instance.info_ms or now_ms - instance.info_ms > info_period_ms)
     if is_due and not _is_waiting_for_information(instance, now_ms):
@@ -338,11 +341,23 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
                 replica.is_new = (host, port) in information.syncing
                 sentinel.event("notice", "+slave", replica)
                 sentinel.save()
+        online = [each for each in information.replicas if each not in information.syncing]
+        for replica in instance.replicas.values():
+            is_online = any(replica.address.is_at(host, port) for host, port in online)
+            replica.has_missed_keys = information.has_keys and not is_online
     watched = instance.primary or instance
     shares_history = information.sync.replication_id == watched.sync.replication_id
     if information.primary_link_up or shares_history:
         instance.is_new = False
-    is_copy = information.has_synced and watched.address.is_at(information.primary_host, information.primary_port)
+    instance.has_missed_keys &= not information.primary_link_up
+    follows = watched.address.is_at(information.primary_host, information.primary_port)
+    is_copy, instance.has_keys = follows and information.has_synced is True, information.has_keys
+    # Redis reports a negative time for a link that has never been up.
+    instance.was_in_step = is_copy or (
+        follows and information.has_synced is None and information.primary_link_down_ms >= 0
+    )
+    if instance is watched or is_copy:
+        watched.histories.add(information.sync.replication_id)
     if instance is watched or (information.origin is not None and (shares_history or is_copy)):
         watched.origins.add(information.origin or b"")
     # A restart makes the replica forget that it has strayed, so the sentinel remembers it until the origin is right.

@@ -153,6 +153,16 @@ async def test_tls_is_turned_on_for_the_bus_of_one_node_after_the_other(site):
 
 
 @ends_healthy
+async def test_a_primary_has_dropped_a_slot_with_keys(site):
+    _, owner = await site.start_cluster(0, 0)
+    await owner.repeat("SET a 1")
+    await owner.run("CLUSTER DELSLOTS 15495")
+    await lists(owner, "cluster_slots_unserved", ": 15495", "still has keys", "CLUSTER ADDSLOTSRANGE here")
+    await owner.run("CLUSTER ADDSLOTSRANGE 15495 15495")
+    await owner.repeat("GET a", "1")
+
+
+@ends_healthy
 async def test_a_move_was_begun_and_forgotten(site):
     source, target = await site.start_cluster(0, 0)
     await target.run(f"CLUSTER SETSLOT 5 IMPORTING {source.node_id()}")

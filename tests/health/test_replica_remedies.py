@@ -197,7 +197,7 @@ async def test_a_replica_has_less_room_than_its_data_needs(site):
     await replica.run("CONFIG SET maxmemory 9mb")
     await mended(site)
     await replica.run("CONFIG SET maxmemory 1mb replica-ignore-maxmemory no")
-    await lists(replica, "replica_differs", "evicted", "Raise maxmemory", "Restart this replica")
+    await lists(replica, "replica_differs", "evicted", "Raise maxmemory", "is up, restart this replica", "keep them")
     replica.kill()
     await replica.boot()
     await replica.repeat("EXISTS private", "^1$")

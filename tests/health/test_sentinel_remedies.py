@@ -234,3 +234,17 @@ async def test_the_only_watched_server_is_a_replica(site):
     await site.until(lambda: "+sdown" in sentinel.log(), 40)
     assert b"does not act as a primary" in await sentinel.reply("SENTINEL CKQUORUM m")
     await watched.run("REPLICAOF NO ONE")
+
+
+async def test_no_remedy_resets_a_sentinel_while_the_primary_is_down(site):
+    primary, replica = await start_pair(site)
+    sentinel = await site.start_sentinel(primary)
+    await sentinel.run("SENTINEL SET m quorum 2")
+    gone = await site.start_sentinel(primary)
+    await sentinel.repeat("SENTINEL CKQUORUM m", "OK 2.*", within_s=20)
+    gone.kill()
+    primary.kill()
+    await lists(sentinel, "sentinel_cannot_fail_over", "SENTINEL FAILOVER m")
+    assert "RESET" not in str(await sentinel.run("INFO problems"))
+    await sentinel.run("SENTINEL FAILOVER m")
+    await replica.shows(20, role="master")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from health.mistakes import start_pair
+from health.mistakes import lists, start_pair
 from miniredis.cluster.cluster import Cluster
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.sentinel.information import read_information
@@ -323,6 +323,105 @@ async def test_a_replica_that_has_strayed_stays_the_last_choice_after_its_restar
     await restart(stray, replicaof=f"{primary.host} 6379")
     await stray.shows(1, replica_has_data="1", replica_has_strayed="0", master_host=primary.host)
     await good.shows(40, role="master")
+
+
+async def start_with_an_outdated_empty_replica(site, copies: int):
+    """The primary, a replica that was stopped before the first key, and the other replicas."""
+    primary, empty = await start_pair(site, **LOG)
+    others = [await site.start_replica(primary, **LOG) for _ in range(copies)]
+    sentinel = await site.start_sentinel(primary)
+    await empty.stop()
+    await primary.run("SET k v", f"WAIT {copies} 0")
+    return sentinel, primary, empty, others
+
+
+@pytest.mark.parametrize("away_s", [0, 20])
+async def test_files_from_before_the_first_key_do_not_replace_a_full_copy(site, away_s):
+    _, primary, empty, [full] = await start_with_an_outdated_empty_replica(site, copies=1)
+    await site.sleep(0.2)
+    primary.kill()
+    full.kill()
+    await empty.boot(replica_priority=1)
+    await site.sleep(away_s)
+    await full.boot()
+    await empty.repeat("GET k", "b'v'", within_s=60)
+
+
+async def test_files_from_before_the_first_key_do_not_replace_a_primary_that_was_seen_with_keys(site):
+    sentinel, primary, empty, _ = await start_with_an_outdated_empty_replica(site, copies=0)
+    await site.sleep(2)
+    primary.kill()
+    await empty.boot()
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    assert "has no keys" in str(await sentinel.reply("SENTINEL CKQUORUM m"))
+    await sentinel.repeat("SENTINEL FAILOVER m", within_s=20)
+    await empty.shows(20, role="master")
+
+
+@pytest.mark.parametrize("copies", [1, 2])
+async def test_a_replica_whose_keys_the_primary_has_deleted_is_promoted_after_a_restart(site, copies):
+    primary = await site.start()
+    replicas = [await site.start_replica(primary, replica_priority=1 + each, **LOG) for each in range(copies)]
+    await primary.run("SET k v")
+    await site.start_sentinel(primary)
+    await primary.run("FLUSHALL", f"WAIT {copies} 0")
+    primary.kill()
+    for replica in replicas:
+        await replica.stop()
+        await replica.boot()
+    await site.until(lambda: any(each.is_primary for each in replicas))
+
+
+async def test_a_replica_that_was_detached_and_flushed_is_passed_over(site):
+    primary, flushed = await start_pair(site, replica_priority=1)
+    full = await site.start_replica(primary)
+    await primary.run("SET k v", "WAIT 2 0")
+    await site.start_sentinel(primary)
+    await flushed.run("REPLICAOF NO ONE", "FLUSHALL")
+    primary.kill()
+    await full.shows(20, role="master")
+
+
+async def test_a_replica_that_has_strayed_is_the_last_choice_also_without_an_origin(site):
+    primary, other = await site.start(), await site.start()
+    primary.service.replication.replication.history.origin = b""  # as after an upgrade
+    good, stray = await site.start_replica(primary), await site.start_replica(primary, replica_priority=1)
+    await other.run("SET other v")
+    await primary.run("SET k v", "WAIT 2 0")
+    sentinel = await site.start_sentinel(primary)
+    await sentinel.run("SENTINEL SET m down-after-milliseconds 25000")
+    primary.kill()
+    await stray.run(f"REPLICAOF {other.host} 6379")
+    await stray.repeat("GET other", "b'v'", within_s=20)
+    await stray.run(f"REPLICAOF {primary.host} 6379")
+    await good.shows(40, role="master")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("away_s", [0, 20])
+async def test_files_from_before_the_first_key_win_no_election_against_a_full_copy(site, away_s):
+    _, _, primary, empty, full = await site.start_cluster(0, 0, 2, cluster_replica_validity_factor=0, **LOG)
+    await empty.stop()
+    await primary.run("SET a v", "WAIT 1 0")
+    await site.sleep(0.2)
+    primary.kill()
+    full.kill()
+    await empty.boot()
+    if away_s:
+        await lists(empty, "cluster_failover_stuck", "has no keys", "Start")
+    await full.boot()
+    await full.shows(30, role="master")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("copies", [1, 2])
+async def test_a_shard_without_keys_fails_over_after_a_restart(site, copies):
+    _, _, primary, *replicas = await site.start_cluster(0, 0, copies, cluster_replica_validity_factor=0, **LOG)
+    await site.sleep(0.2)
+    primary.kill()
+    for replica in replicas:
+        await restart(replica)
+    await site.until(lambda: any(each.is_primary for each in replicas))
 
 
 async def test_a_replica_that_loads_without_a_file_does_not_save_unasked(site):

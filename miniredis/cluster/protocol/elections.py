@@ -17,7 +17,7 @@ from collections.abc import Callable
 from enum import Enum, StrEnum, auto
 
 from miniredis.cluster.protocol.messages import Header
-from miniredis.cluster.protocol.node import NOFAILOVER, ClusterNode
+from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import slots_in
 from miniredis.cluster.protocol.view import ClusterView
 
@@ -33,6 +33,7 @@ class Obstacle(StrEnum):
     NONE = ""
     DATA_AGE = "data age"
     NO_DATA = "this replica has never had the data of its primary"
+    NO_KEYS = "this replica has started without keys, and another one may have some"
     UNFIT = "the data of this replica must not become that of a primary"
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
@@ -115,6 +116,7 @@ class Election:
         self.was_asked = False
         self.rank = 0
         self.obstacle = Obstacle.NONE
+        self._yields_since_ms = 0
 
     def restart(self) -> None:
         """Cancel the current election; the next one may begin at once."""
@@ -142,7 +144,7 @@ class Election:
             or (settings.no_failover_if_empty and not is_manual and world.offset() == 0)
             or not (primary.slots or world.has_slot_record())
         ):
-            self.obstacle = Obstacle.NONE
+            self.obstacle, self._yields_since_ms = Obstacle.NONE, 0
             return Action.NONE
         now_ms = world.now_ms()
         timeout_ms = max(settings.node_timeout_ms * 2, MIN_ELECTION_MS)
@@ -156,6 +158,8 @@ class Election:
             return self._blocked_by(Obstacle.UNFIT)
         if not is_manual and world.lacks_data():
             return self._blocked_by(Obstacle.NO_DATA)
+        if not is_manual and world.is_empty_since_start() and self._leaves_it_to_siblings(now_ms, timeout_ms):
+            return self._blocked_by(Obstacle.NO_KEYS)
         if self.starts_ms == 0 or now_ms - self.starts_ms > timeout_ms * 2:
             self._begin(now_ms, is_manual)
             return Action.ANNOUNCE
@@ -196,19 +200,31 @@ class Election:
             f"(rank #{self.rank}, offset {self.view.world.offset()}).",
         )
 
-    def _own_rank(self) -> int:
-        """The number of siblings that have received more of the primary's data."""
+    def _siblings(self) -> list[ClusterNode]:
         myself = self.view.myself
         assert myself.primary is not None
+        return [each for each in myself.primary.replicas if each is not myself]
+
+    def _leaves_it_to_siblings(self, now_ms: int, timeout_ms: int) -> bool:
+        """Whether a sibling has not yet had the time to notice the failure and to win.  Offsets cannot tell which
+        of them has keys, since a restart from a log loses them.
+        """
+        siblings = self._siblings()
+        if not self._yields_since_ms or not all(map(_can_stand, siblings)):
+            self._yields_since_ms = now_ms
+        return len(siblings) > 0 and now_ms - self._yields_since_ms <= timeout_ms
+
+    def _own_rank(self) -> int:
+        """The number of siblings that have received more of the primary's data."""
         offset = self.view.world.offset()
-        return sum(
-            1
-            for sibling in myself.primary.replicas
-            if sibling is not myself and not sibling.flags & NOFAILOVER and sibling.offset > offset
-        )
+        return sum(1 for sibling in self._siblings() if not sibling.flags & NOFAILOVER and sibling.offset > offset)
 
     def _blocked_by(self, reason: Obstacle) -> Action:
         if reason != self.obstacle:
             self.obstacle = reason
             self.view.world.log("notice", f"Currently unable to failover: {reason}")
         return Action.NONE
+
+
+def _can_stand(node: ClusterNode) -> bool:
+    return not node.flags & (PFAIL | FAIL | NOFAILOVER) and node.link is not None and node.link.is_up

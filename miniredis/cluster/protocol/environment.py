@@ -100,6 +100,10 @@ class Environment:
         """Whether this replica has never had the data of its shard.  Only an operator may promote it then."""
         return False
 
+    def is_empty_since_start(self) -> bool:
+        """Whether this replica has no keys and has not been in step: its files may be older than the first key."""
+        return False
+
     def promote(self, *, keeps_data: bool = True) -> str:
         """Stop replicating; returns why the server stays a replica, if it does.  See `Replication.promote`."""
         return ""

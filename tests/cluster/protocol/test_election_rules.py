@@ -37,7 +37,7 @@ class Scene:
         self.now_ms, self.data_age_ms, self.offset = lambda: self.now, lambda: self.age, lambda: self.received
         self.prepare_promotion, self.log = lambda: self.is_prepared, lambda level, text: None
         self.refusal, self.promotion_refusal = "", lambda: self.refusal
-        self.lacks_data = lambda: False
+        self.lacks_data = self.is_empty_since_start = lambda: False
         self.random = Stub(randrange=lambda end: 0)
         for path, value in changes.items():
             owner, _, attribute = path.rpartition("__")
@@ -112,6 +112,23 @@ def test_who_stands_for_election():
     ]:
         steps = [Election(Scene("candidate", **changes)).step(is_manual) for is_manual in (False, True)]
         assert [each == Action.ANNOUNCE for each in steps] == [by_itself, by_hand], changes
+
+
+def test_a_candidate_that_has_started_empty_waits_until_its_siblings_have_had_their_time():
+    scene = Scene("candidate", is_empty_since_start=lambda: True)
+    election, up, down = Election(scene), Stub(is_up=True), Stub(is_up=False)
+    for link, flags in [(up, 0), (None, 0), (down, 0), (up, PFAIL), (up, FAIL), (up, NOFAILOVER)]:
+        scene.sibling.link, scene.sibling.flags = link, REPLICA | flags
+        scene.now += 3 * TIMEOUT
+        assert (election.step(False), election.obstacle) == (Action.NONE, Obstacle.NO_KEYS)
+    assert Election(scene).step(True) == Action.ANNOUNCE
+    scene.sibling.flags = REPLICA
+    scene.now += 2 * TIMEOUT
+    assert election.step(False) == Action.NONE
+    scene.now += 1
+    assert election.step(False) == Action.ANNOUNCE
+    scene.failed.replicas.remove(scene.sibling)
+    assert Election(scene).step(False) == Action.ANNOUNCE
 
 
 def test_a_candidate_waits_for_each_sibling_with_more_data():
