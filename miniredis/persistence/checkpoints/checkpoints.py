@@ -396,7 +396,7 @@ class Checkpoints:
         self._compacts_up_to = segments[-1].sequence if segments else 0
 
     def is_compacting(self) -> bool:
-        return self._compacts_up_to >= 0
+        return self._compacts_up_to >= 0 and self.is_on()  # otherwise no merge will end it
 
     def end_compaction(self) -> None:
         self.wants_compaction, self._compacts_up_to = False, -1

@@ -45,3 +45,15 @@ async def test_the_first_write_without_eviction_is_refused_if_changes_have_passe
     await server.settle()
     client = await server.connect(["SET", "b", random.randbytes(4000)], "PING")
     assert b"OOM" in (await client.replies("CONFIG SET maxmemory-policy noeviction", "SET c 1"))[1]
+
+
+async def test_a_rewrite_ends_if_it_has_left_no_segments_and_checkpoints_are_off(site):
+    server = await site.start(appendonly="yes", hot_memory="1mb", auto_aof_rewrite_percentage=0)
+    await server.run(["RPUSH", "queue", *[b"x" * 1000] * 2000], "BGREWRITEAOF")
+    await server.settle()
+    await server.run("FLUSHALL")
+    await server.stop()
+    await server.boot()
+    await server.run("CONFIG SET hot-memory 0 aof-checkpoints no", "BGREWRITEAOF")
+    await site.sleep(1)
+    await server.run("BGREWRITEAOF")
