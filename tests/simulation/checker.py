@@ -208,6 +208,9 @@ class Checker:
         self._follow_unblocked()
         self.mirror.follow()
         self._serve_blocked()
+        if self.engine.role.is_replica and not self.engine.admission.gates & GATE_LOADING and not self._calls:
+            for request in self._sliced:  # the plain engine does not see the writes of the primary
+                self._bring_up_to_date(self._places(request.argv), self.engine.commands.find(request.argv))
         self._follow_sliced()
 
     def after_last_turn(self) -> None:
@@ -517,7 +520,7 @@ class Checker:
             (place, fact)
             for states in self.mirror.states.values()
             for place, state in states.items()
-            if place[1][3:].startswith((b"doc", b"json", b"vs", b"sug", b"ts")) or place == DEFINITIONS
+            if place[1][3:].startswith((b"doc", b"json", b"vs", b"sug", b"ts", b"session")) or place == DEFINITIONS
             for fact in state
             if fact[0] > now_ms
         ]
@@ -533,9 +536,6 @@ class Checker:
         def look_again() -> None:
             if self.machine.is_up and not self._calls:
                 self.after_turn()
-                if self.engine.role.is_replica and not self.engine.admission.gates & GATE_LOADING:
-                    self._bring_up_to_date(self._places(request.argv), self.engine.commands.find(request.argv))
-                    self._follow_sliced()
             del self._sliced[request]
             request.is_refusable = True
 

@@ -43,9 +43,9 @@ class Conversion:
 
     async def _order(self, *commands: str) -> None:
         for command in commands:
-            if command == "BGREWRITEAOF":  # no checker could prove that a spare server has refused it for a reason
-                await self.settle()
-            await self.site.insist(self.machine, *command.split())
+            # A spare server has no checker that could prove that a checkpoint has just begun.
+            is_running = b"ERR Background append only file rewriting already in progress"
+            await self.site.insist(self.machine, *command.split(), foreseen=(is_running,))
 
     async def mark(self) -> None:
         await self._order("REPLICAOF NO ONE", f"APPEND {MARKER.decode()} x")

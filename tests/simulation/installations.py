@@ -258,10 +258,10 @@ class Site:
         await self.demand(lambda: "the faults do not end" * self.has_faults)
         return not await self.world.until(self.problem, 3)
 
-    async def insist(self, machine: Machine, *words):
+    async def insist(self, machine: Machine, *words, foreseen: tuple[bytes, ...] = ()):
         """Repeat a command until it succeeds."""
         began = self.world.now
-        while isinstance(reply := await machine.call(*words), Error):
+        while isinstance(reply := (await machine.call_all([words], foreseen))[-1], Error):
             self.world.require(self.world.now < began + PATIENCE_S, f"No progress: {machine} refuses {words}: {reply}")
             await self.world.sleep(0.1 + (self.world.now - began) / 4)
         return reply
