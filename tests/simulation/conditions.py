@@ -31,6 +31,8 @@ class Condition(NamedTuple):
     is_syncing: bool = False
     #: A bit for each slot that its shard has offered to another, which the bus may already show as the owner.
     offered: int = 0
+    #: Whether a CLUSTER FAILOVER with it has begun, and has neither ended nor timed out.
+    is_handing_over: bool = False
 
 
 class Conditions:
@@ -59,6 +61,7 @@ class Conditions:
                 bool(engine.memory_limit.refusals and engine.memory_limit.refusals.disk_error()),
                 machine.service.replication.replication.primary_link.is_loading(),
                 world.record.slots(Kind.OFFER) if world else 0,
+                bool(cluster and cluster.cluster and cluster.cluster.participant.manual.is_on()),
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))

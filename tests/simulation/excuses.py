@@ -290,6 +290,8 @@ def _shard_did_not_answer(case: Case) -> bool:
 def _owner_was_undecided(case: Case) -> bool:
     if case.words[:2] == [b"CLUSTER", b"SETSLOT"] and case.was(lambda each: each.offered >> int(case.words[2]) & 1):
         return True
+    if case.words[:2] == [b"CLUSTER", b"SETSLOT"] and case.was(lambda each: each.is_handing_over):
+        return case.site.had([Cause.FAILOVER])
     machines = case.site.machines if case.asks_shards() else [case.machine]
     is_undecided = any(
         each.undecided or COPYING in (each.slots or ())

@@ -104,17 +104,18 @@ def _unreported(site, way, source, target) -> str:
 
 
 async def _see_through(site, areas: list[int], source, target, began_s: float) -> None:
-    """A move may only fail by an outage of one of its shards, by a flush, or because the target has refused a key."""
+    """A move may only fail by an outage of its shards or the cluster, by a flush, or if the target refuses a key."""
     world, room = site.world, target.checker and target.checker.room
 
     def is_hindered() -> bool:
         causes = {*OUTAGES} - {Cause.FAILOVER} if source.shard == target.shard else OUTAGES
         is_struck = site.shard_had(source, causes) or site.shard_had(target, causes)
+        was_down = any(each.is_cluster_down for each in target.conditions.since(began_s)) and site.had(OUTAGES)
         # An earlier move that was still running may have taken a slot elsewhere.
         is_taken = any(
             each.shard not in (source.shard, target.shard) for area in areas for each in site.owners_of(area)
         )
-        return is_struck or is_taken or site.flushed_s >= began_s or room.short_s >= began_s - PROOF_S
+        return is_struck or was_down or is_taken or site.flushed_s >= began_s or room.short_s >= began_s - PROOF_S
 
     def problem() -> str:
         if all(site.owners_of(area) == [target] for area in areas) or is_hindered():
