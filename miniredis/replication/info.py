@@ -112,7 +112,9 @@ def _link_fields(primary_link: PrimaryLink) -> Fields:
             ("master_link_next_try_seconds", retry_delay.left_s(now_ms)),
         ]
     if not is_up:
-        fields.append(("master_link_down_since_seconds", (now_ms - primary_link.down_since_ms) // 1000))
+        # As in Redis, -1 lets sentinels promote the data of its files at any time; without data, that would do harm.
+        is_from_files = not (primary_link.has_synced or primary_link.has_strayed or primary_link.lacks_data())
+        fields.append(("master_link_down_since_seconds", -1 if is_from_files else down_ms // 1000))
     return fields
 
 

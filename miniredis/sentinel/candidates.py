@@ -43,10 +43,10 @@ def objection(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: 
         return Objection.UNKNOWN
     if replica.priority == 0:
         return Objection.PRIORITY
-    if replica.primary_link_down_ms > _longest_link_down_ms(primary, now_ms):
-        return Objection.OUTDATED
     if replica.lacks_data():
         return Objection.NO_DATA
+    if replica.primary_link_down_ms > _longest_link_down_ms(primary, now_ms):
+        return Objection.OUTDATED
     return Objection.NO_KEYS if replica.may_lack_keys() else None
 
 

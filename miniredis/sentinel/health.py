@@ -146,6 +146,8 @@ def _link_remedy(instance: Instance, cause: str) -> str:
         )
     if cause.endswith(CLOSED) or "not those of a Redis server" in cause:
         return "Set tls-replication yes if that port has TLS, and no if it has none."
+    if any(code in cause for code in ("MISCONF", "LOADING", "BUSY", "MASTERDOWN")):
+        return "That server runs: see INFO problems there, or its log."
     if cause == NO_PRIMARY:
         followed = address_text(instance.primary_host, instance.primary_port)
         return f"It follows {followed}.  Watch that server instead, with SENTINEL REMOVE {name} and SENTINEL MONITOR."
@@ -268,13 +270,15 @@ def _why_no_successor(sentinel: Sentinel, primary: Instance, now_ms: int) -> tup
         return reason, "Allow the user of that replica +replconf on the primary."
     if not primary.replicas and _link_failure(primary) == NO_PRIMARY:
         return f"The {_title(primary)} is not usable. {NO_PRIMARY}", _link_remedy(primary, NO_PRIMARY)
-    reasons = []
+    reasons: list[tuple[str, str]] = []
     for replica in sorted(primary.replicas.values(), key=lambda each: each.priority == 0):
         found = objection(sentinel, primary, replica, now_ms)
         if found is None:
             return _why_no_takeover(primary), ""
         reason, remedy = _explain(primary, replica, found)
-        reasons.append((f"The {_title(replica)} is not usable. {reason}", remedy))
+        # While the primary is down, a replica that an operator can force comes first: its remedy has the way out.
+        at = 0 if primary.is_down and found in WITHOUT_DATA and holder_of_data(primary) is None else len(reasons)
+        reasons.insert(at, (f"The {_title(replica)} is not usable. {reason}", remedy))
     return reasons[0] if reasons else ("", "")
 
 

@@ -22,7 +22,7 @@ class Information:
         self.is_data_guessed = False
         #: None if the server keeps no record, or has only guessed it.
         self.origin: bytes | None = None
-        self.has_keys = False
+        self.keys = 0
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
@@ -39,6 +39,17 @@ class Information:
         #: Whether it lists the problem `replica_over_limit`, and whether it lists `replica_differs`.
         self.is_over_limit = False
         self.differs = False
+
+    def has_lost_stream(self) -> bool:
+        """Whether a Redis or Valkey has no offset; it reports 1 then."""
+        is_cut_off = self.role == Role.REPLICA and not self.primary_link_up
+        return is_cut_off and self.has_synced is None and self.offset == 1
+
+    def was_in_step(self) -> bool:
+        """Whether its data has come over its present link.  Redis reports -1 for a link that has never been up."""
+        if self.has_synced is not None:
+            return self.has_synced
+        return self.primary_link_down_ms >= 0 and not self.has_lost_stream()
 
 
 def read_information(text: bytes) -> Information:
@@ -76,12 +87,13 @@ def read_information(text: bytes) -> Information:
             found.has_synced = value == b"1"
         elif name == b"replica_data_origin":
             found.origin = value[:40]
+        elif name.startswith(b"db") and value.startswith(b"keys="):
+            found.keys += _number(value.removeprefix(b"keys=").partition(b",")[0])
         elif name.startswith(b"problem"):
             found.is_over_limit |= value.startswith(b"kind=replica_over_limit,")
             found.differs |= value.startswith(b"kind=replica_differs,")
         else:
             _read_sync(found.sync, name, value)
-    found.has_keys = b":keys=" in text
     found.lacks_data = record == b"0" if record else _seems_to_lack_data(found, text)
     found.is_data_guessed = record == b"-1"
     if found.is_data_guessed:
@@ -91,7 +103,7 @@ def read_information(text: bytes) -> Information:
 
 def _seems_to_lack_data(found: Information, text: bytes) -> bool:
     """Whether a Redis or Valkey has no keys and has not replicated since its start.  These keep no record."""
-    if found.has_keys:
+    if found.keys:
         return False
     if found.role == Role.PRIMARY:
         return b"repl_backlog_active:0" in text

@@ -277,7 +277,12 @@ class Instance:
         self.origins: set[bytes] = set()
         #: Of a primary: the replication IDs that it has had, for data without an origin.
         self.histories: set[bytes] = set()
-        self.has_keys = False
+        #: The number of its keys; None before the first INFO.
+        self.keys: int | None = None
+        #: Whether it has restarted since it was last in step.
+        self.has_restarted = False
+        #: Of a Redis: it has given up its offset, as when it deletes its keys for a full sync.
+        self.has_lost_stream = False
         #: Whether its link to the primary has been up since its start, so that its data has come from there.
         self.was_in_step = False
         #: Whether the primary had keys at its last INFO, but did not list this replica as online.
@@ -333,17 +338,21 @@ class Instance:
         return self.reports_no_data or (is_stranger and self.has_other_origin(is_sure=True))
 
     def may_lack_keys(self) -> bool:
-        """Whether this replica is empty while another server of the group may have keys.
+        """Whether this replica is empty and has not been in step, while another server of the group may have keys.
 
-        Its record is no help if it has not been in step: its files may be older than the first key, or a client may
-        have flushed it while it was a primary.  Offsets are no help either, since a restart from a log loses them.
+        The record cannot tell: its files may be older than the first key, or it may have been emptied while it was
+        away.  Nor can offsets, since a restart from a log loses them.
         """
-        if self.has_keys or self.was_in_step or self.primary is None:
+        primary = self.primary
+        if primary is None or self.was_in_step or self.keys != 0:
             return False
-        others = [each for each in self.primary.replicas.values() if each is not self and not each.lacks_data()]
-        return self.has_missed_keys or any(
-            each.has_keys or not each.info_ms or not each.is_connected or each.is_down for each in others
-        )
+        for each in primary.replicas.values():
+            may_have_keys = each.keys != 0 or not each.is_connected or each.is_down
+            if each is not self and may_have_keys and not each.lacks_data():
+                return True
+        # The primary's last INFO may be older than its last flush, so that counts only against a replica that has left.
+        has_left = self.has_strayed or self.has_lost_stream or not (self.follows_primary() or self.has_restarted)
+        return self.has_missed_keys or (has_left and primary.keys != 0)
 
     def has_other_history(self) -> bool:
         """Whether it has strayed to data that no origin names, and that has none of the primary's replication IDs."""

@@ -221,7 +221,7 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     ):
         info_period_ms = min(info_period_ms, 1000)
     for replica in instance.replicas.values():
-        if not (replica.is_connected or replica.has_keys or replica.has_missed_keys):
+        if not (replica.is_connected or replica.keys or replica.has_missed_keys):
             info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica will lack
     ping_period_ms = min(instance.settings.down_after_ms, timing["ping-period"])
     is_due = instance.kind != Role.SENTINEL and (not instance.info_ms or now_ms - instance.info_ms > info_period_ms)
@@ -331,6 +331,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
             if instance.kind == Role.PRIMARY and instance.settings.reboot_down_after_ms:
                 instance.rebooted_ms = now_ms
             instance.offset = 0  # as a primary it reports none, and that of its last process no longer holds
+            instance.has_restarted = True
             sentinel.event("notice", "+reboot", instance)
         instance.run_id = information.run_id
     if instance.kind == Role.PRIMARY:
@@ -344,18 +345,17 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         online = [each for each in information.replicas if each not in information.syncing]
         for replica in instance.replicas.values():
             is_online = any(replica.address.is_at(host, port) for host, port in online)
-            replica.has_missed_keys = information.has_keys and not is_online
+            replica.has_missed_keys = information.keys > 0 and not is_online
     watched = instance.primary or instance
     shares_history = information.sync.replication_id == watched.sync.replication_id
     if information.primary_link_up or shares_history:
         instance.is_new = False
     instance.has_missed_keys &= not information.primary_link_up
     follows = watched.address.is_at(information.primary_host, information.primary_port)
-    is_copy, instance.has_keys = follows and information.has_synced is True, information.has_keys
-    # Redis reports a negative time for a link that has never been up.
-    instance.was_in_step = is_copy or (
-        follows and information.has_synced is None and information.primary_link_down_ms >= 0
-    )
+    is_copy, instance.keys = follows and information.has_synced is True, information.keys
+    instance.has_lost_stream = information.has_lost_stream()
+    instance.was_in_step = follows and information.was_in_step()
+    instance.has_restarted &= not instance.was_in_step
     if instance is watched or is_copy:
         watched.histories.add(information.sync.replication_id)
     if instance is watched or (information.origin is not None and (shares_history or is_copy)):
@@ -364,7 +364,9 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     has_left = instance.has_strayed or (instance.origin in watched.origins and information.origin != instance.origin)
     instance.has_strayed = information.has_strayed or (has_left and information.origin not in watched.origins)
     instance.origin = information.origin
-    instance.reports_no_data = information.lacks_data or (instance.is_new and information.is_data_guessed)
+    # Files without a record may be a copy of the primary's, or those of any other server.
+    is_stranger = instance.is_new and information.is_data_guessed and information.keys != watched.keys
+    instance.reports_no_data = information.lacks_data or is_stranger
     instance.is_over_limit, instance.differs = information.is_over_limit, information.differs
     if information.role == Role.REPLICA:
         _take_replication(instance, information, now_ms)

@@ -348,6 +348,22 @@ async def test_a_search_does_not_leave_out_a_busy_node_that_sends_no_greeting(si
     busy.kill()
 
 
+async def test_a_search_fails_while_a_replica_that_was_sent_away_has_the_keys_of_a_dead_shard(site):
+    node, other, owner, replica = await site.start_cluster(0, 0, 1, cluster_require_full_coverage="no")
+    owner_id = owner.node_id()
+    await node.repeat(CREATE_INDEX)
+    await owner.run("HSET a t word", "WAIT 1 0")
+    await other.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 600 repl-diskless-sync-max-replicas 0")
+    await replica.run(f"CLUSTER REPLICATE {other.node_id()}")
+    await site.sleep(1)
+    owner.kill()
+    await site.sleep(5)
+    assert f"{replica.host}:6379 has keys in them" in str(await node.reply("FT.SEARCH i word"))
+    await lists(node, "shard_not_answering", "CLUSTER REPLICATE", "CLUSTER FAILOVER FORCE")
+    await replica.run(f"CLUSTER REPLICATE {owner_id}", "CLUSTER FAILOVER FORCE")
+    await node.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
+
+
 async def test_a_search_fails_if_its_node_is_reset_while_it_waits_for_a_shard(site):
     node, busy = await site.start_cluster(0, 0, cluster_require_full_coverage="no")
     await node.repeat(CREATE_INDEX)

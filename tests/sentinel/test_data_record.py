@@ -372,6 +372,65 @@ async def test_a_replica_whose_keys_the_primary_has_deleted_is_promoted_after_a_
     await site.until(lambda: any(each.is_primary for each in replicas))
 
 
+@pytest.mark.parametrize(("returns", "forgets"), [(False, False), (True, False), (True, True)])
+async def test_an_only_replica_that_was_flushed_does_not_replace_its_primary(site, returns, forgets):
+    primary, replica = await start_pair(site)
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    primary.kill()
+    await replica.run("REPLICAOF NO ONE", "FLUSHALL", *[f"REPLICAOF {primary.host} 6379"] * returns)
+    if forgets:
+        await restart(sentinel)
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+
+
+async def test_a_replica_that_was_seeded_with_the_snapshot_is_promoted(site):
+    primary = await site.start(
+        repl_diskless_sync="yes", repl_diskless_sync_delay=600, repl_diskless_sync_max_replicas=0
+    )
+    replica = await site.start()
+    await replica.run("SET k v")
+    await restart(replica, "SAVE", replicaof=f"{primary.host} 6379")
+    await primary.run("SET k v")
+    await primary.shows(connected_slaves="1")
+    await site.start_sentinel(primary)
+    primary.kill()
+    await replica.shows(20, role="master")
+
+
+async def test_sentinels_that_start_long_after_a_replica_promote_it(site):
+    primary, replica = await start_pair(site, **LOG)
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    sentinel.kill()
+    primary.kill()
+    await restart(replica)
+    await site.sleep(60)
+    assert replica.figure("master_link_down_since_seconds") == "-1"
+    await sentinel.boot()
+    await replica.shows(20, role="master")
+
+
+async def test_an_operator_can_force_a_replica_that_has_long_been_without_data(site):
+    primary, replica = await start_pair(site)
+    dead = await site.start_replica(primary)
+    sentinel = await site.start_sentinel(primary)
+    for each in (sentinel, primary, dead):
+        each.kill()
+    await restart(replica)
+    await site.sleep(60)
+    await sentinel.boot()
+    await lists(sentinel, "sentinel_failover_failed", "SENTINEL FAILOVER m")
+    await sentinel.repeat("SENTINEL FAILOVER m", within_s=20)
+    await replica.shows(20, role="master")
+
+
+@pytest.mark.parametrize(("offset", "seconds", "was_in_step"), [(99, 3, True), (1, 3, False), (99, -1, False)])
+def test_a_redis_was_in_step_if_its_link_has_been_up_and_it_has_kept_its_offset(offset, seconds, was_in_step):
+    text = f"role:slave\r\nslave_repl_offset:{offset}\r\nmaster_link_down_since_seconds:{seconds}"
+    assert read_information(text.encode()).was_in_step() == was_in_step
+
+
 async def test_a_replica_that_was_detached_and_flushed_is_passed_over(site):
     primary, flushed = await start_pair(site, replica_priority=1)
     full = await site.start_replica(primary)

@@ -163,6 +163,8 @@ def has_keys(world: EngineEnvironment, text: bytes) -> bytes:
     record = world.record
     # A node that has lost its nodes.conf can still replace its primary with the keys that it has kept.
     stale = world.foreign & ~(record.owned & ~record.copies | (record.kept() if world.left_shard()[1] else 0))
+    if world.left_shard()[0] and world.engine.role.is_replica:
+        stale &= ~world.stored_record().owned
     try:
         return b"yes" if mask_in(text) & world.used_mask() & ~stale else b"no"
     except ValueError:
