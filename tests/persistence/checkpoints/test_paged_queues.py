@@ -261,6 +261,17 @@ def test_the_limit_and_then_the_log_can_be_turned_off(begin):
     assert begin("killed", **LIMIT).digest() == expected
 
 
+def test_a_server_without_a_log_caches_no_page_to_which_garbage_refers(begin):
+    client = (server := fill(begin(**LIMIT))).client()
+    server.checkpoint()
+    store = server.persistence.checkpoints.store
+    garbage = [stub.extent() for _, backing in store.current() for stub in backing.paged.recorded(b"list").stubs]
+    client.run("LINDEX list 500")
+    assert garbage and store.cache.cached_bytes > 0
+    assert client.run("CONFIG SET hot-memory 0") == client.run("CONFIG SET appendonly no") == OK
+    assert store.cache.memory() == 0
+
+
 def test_maxdisk_counts_pages_and_sees_their_consumption_at_once(begin):
     client = fill(begin(**LIMIT)).client()
     client.run("CONFIG SET maxdisk 3mb")

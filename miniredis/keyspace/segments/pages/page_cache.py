@@ -136,6 +136,13 @@ class PageCache(PageSource):
             self.unwritten_bytes -= new.memory
         return new is not None
 
+    def forget_stored(self) -> None:
+        """Forget all pages in segments, also those to which garbage still refers."""
+        self.addresses.clear()
+        self._reads.clear()
+        self._cached.clear()
+        self.cached_bytes = 0
+
     def take_dropped(self) -> list[int]:
         """Free the memory of the pages that nothing refers to.  Returns the numbers of the freed pages in segments."""
         stored: list[int] = []

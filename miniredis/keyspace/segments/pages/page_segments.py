@@ -64,5 +64,5 @@ class PageSegments(SegmentSet):
     def leave(self) -> None:
         """Forget all segments."""
         self.collect(is_all_committed=True)
-        self._cache.addresses.clear()
+        self._cache.forget_stored()
         self.segments = []
