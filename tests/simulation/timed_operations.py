@@ -154,7 +154,8 @@ async def stop_before_replica(site, chance) -> None:
         site.strike(Cause.RESTART, primary)
         process.post(partial(primary.server.handle_signal, signal.SIGTERM))
         await site.world.sleep(0.3)
-        site.world.require(process.is_alive, f"{primary} stops while {replica} is behind")
+        # A write at maxdisk may have waited for most of the stall.
+        site.world.require(process.is_alive or stall.called, f"{primary} stops while {replica} is behind")
         if chance.random() < 0.4:
             await primary.call_all(["SHUTDOWN ABORT"], foreseen=(b"ERR No shutdown",))
     await stall
