@@ -23,7 +23,7 @@ REPLICATION_STOPPED: Final = ProblemKind(
 REPLICA_DIFFERS: Final = ProblemKind(
     "replica_differs",
     "Only a full sync mends the data.  While master_link_status is up, restart this replica without its RDB file and "
-    "its append-only files.  If the primary is gone, keep them: they may be the last copy.",
+    "its append-only files, but with any nodes.conf.  If the primary is gone, keep them: they may be the last copy.",
 )
 TORN_DATA: Final = ProblemKind(
     "torn_data", "Wait for the next full sync. To use the data as it is, set replica-ignore-command-errors to yes."
