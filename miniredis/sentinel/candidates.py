@@ -82,19 +82,11 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
 def _rank(replica: Instance) -> tuple[object, ...]:
     """The lowest is the best.  Only signs of other data outweigh the priority and the offset, or writes would be lost.
 
-    An unknown origin alone is no such sign: a sentinel that has restarted does not know the primary's earlier ones.
     A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
     """
-    follows = replica.follows_primary()
-    has_other_data = (replica.has_strayed or not follows) and replica.has_other_origin(is_sure=follows)
-    doubts = (
-        replica.is_new,
-        has_other_data or replica.has_other_history(),
-        replica.differs,
-        not replica.sync.takes_part(),
-    )
+    doubts = replica.is_new, replica.has_other_history(), replica.differs, not replica.sync.takes_part()
     priority, lag, *names = worth(replica)
-    return doubts, priority, lag, not follows, replica.is_over_limit, names
+    return doubts, priority, lag, not replica.follows_primary(), replica.is_over_limit, names
 
 
 def worth(replica: Instance) -> tuple[int, int, bool, bytes]:

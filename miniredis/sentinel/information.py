@@ -23,6 +23,9 @@ class Information:
         #: None if the server keeps no record, or has only guessed it.
         self.origin: bytes | None = None
         self.keys = 0
+        #: The replication ID before the present one, and the offsets of the first write after it and of the last one.
+        self.second_id = b""
+        self.second_offset = self.own_offset = 0
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
@@ -44,6 +47,11 @@ class Information:
         """Whether a Redis or Valkey has no offset; it reports 1 then."""
         is_cut_off = self.role == Role.REPLICA and not self.primary_link_up
         return is_cut_off and self.has_synced is None and self.offset == 1
+
+    def histories(self) -> set[bytes]:
+        """The replication IDs in which its offset counts.  Writes of its own have parted it from the second one."""
+        has_parted = self.own_offset >= self.second_offset and not (self.role == Role.REPLICA and self.was_in_step())
+        return {self.sync.replication_id, b"" if has_parted else self.second_id} - {b"", b"0" * 40}
 
     def was_in_step(self) -> bool:
         """Whether its data has come over its present link.  Redis reports -1 for a link that has never been up."""
@@ -77,6 +85,12 @@ def read_information(text: bytes) -> Information:
             found.priority = _number(value)
         elif name == b"slave_repl_offset":
             found.offset = _number(value)
+        elif name == b"master_replid2":
+            found.second_id = value
+        elif name == b"second_repl_offset":
+            found.second_offset = _number(value)
+        elif name == b"master_repl_offset":
+            found.own_offset = _number(value)
         elif name == b"replica_announced":
             found.is_announced = value != b"0"
         elif name == b"replica_has_data":

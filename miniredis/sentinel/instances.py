@@ -268,15 +268,17 @@ class Instance:
         self.reports_no_data = False
         #: As `Information.origin`.
         self.origin: bytes | None = None
-        #: Whether it reports a link to another server, or was seen to exchange the primary's data for other data.
+        #: Whether it has been a primary or linked to another server since it was last linked to its present primary.
         self.has_strayed = False
+        #: As `Information.histories`.  Of a primary: all that it has had, also before restarts and failovers.
+        self.histories: set[bytes] = set()
         #: It was found during a full sync, which it has not finished: its data may be that of another primary.
         self.is_new = False
         #: Of a primary: the origins of the data that it has served, also before restarts and failovers.  Its replicas
         #: tell them too, so they are known even if the primary has ended before it was asked.
         self.origins: set[bytes] = set()
-        #: Of a primary: the replication IDs that it has had, for data without an origin.
-        self.histories: set[bytes] = set()
+        #: Of a primary: the addresses at which this sentinel has seen its data.  They outlast failovers.
+        self.holders: set[str] = set()
         #: The number of its keys; None before the first INFO.
         self.keys: int | None = None
         #: Whether it has restarted since it was last in step.
@@ -352,14 +354,23 @@ class Instance:
                 return True
         # The primary's last INFO may be older than its last flush, so that counts only against a replica that has left.
         has_left = self.has_strayed or self.has_lost_stream or not (self.follows_primary() or self.has_restarted)
+        has_left |= self.name in primary.holders and self.has_other_origin(is_sure=False)
         return self.has_missed_keys or (has_left and primary.keys != 0)
 
     def has_other_history(self) -> bool:
-        """Whether it has strayed to data that no origin names, and that has none of the primary's replication IDs."""
+        """Whether its offset counts other writes than those of the primary.
+
+        An unknown history alone proves nothing: a sentinel that has restarted does not know the primary's earlier ones.
+        A restart from a log loses the history, so then only the origin tells.  A server that does not follow the
+        primary may have got its writes from a successor.
+        """
         primary = self.primary
-        if primary is None or not self.has_strayed or (self.origin and self.origin in primary.origins):
+        if primary is None or not primary.histories or self.histories & primary.histories:
             return False
-        return len(primary.histories) > 0 and self.sync.replication_id not in primary.histories
+        has_other_origin = self.has_other_origin(is_sure=False)
+        if self.follows_primary():
+            return self.has_strayed or (self.name in primary.holders and (self.offset > 1 or has_other_origin))
+        return has_other_origin or (self.has_strayed and not self.origin)
 
     def is_alias_of(self, other: Instance) -> bool:
         """Whether the same primary answers at both addresses.  Servers of tests may share their run id."""

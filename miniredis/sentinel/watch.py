@@ -13,7 +13,7 @@ from miniredis.sentinel import failover, quorum
 from miniredis.sentinel.hello import CHANNEL, Hello, parse_hello
 from miniredis.sentinel.information import Information, read_information
 from miniredis.sentinel.instances import Address, Channel, FailoverStep, Instance, Role, error_text
-from miniredis.sentinel.state import Sentinel, ignore
+from miniredis.sentinel.state import Sentinel, address_text, ignore
 from miniredis.sentinel.timing import RECONNECT_SILENT_MS
 
 #: Send nothing more while this many commands per owner of a link have no reply.
@@ -356,13 +356,17 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     instance.has_lost_stream = information.has_lost_stream()
     instance.was_in_step = follows and information.was_in_step()
     instance.has_restarted &= not instance.was_in_step
-    if instance is watched or is_copy:
-        watched.histories.add(information.sync.replication_id)
+    if instance is watched or is_copy or (follows and information.primary_link_up):
+        watched.histories |= information.histories()
+    if instance is not watched:
+        instance.histories = information.histories()
+    is_holder = bool(information.histories() & watched.histories)
+    if is_holder or information.origin in watched.origins - {b""}:
+        watched.holders.add(address_text(instance.address.host, instance.address.port))
     if instance is watched or (information.origin is not None and (shares_history or is_copy)):
         watched.origins.add(information.origin or b"")
-    # A restart makes the replica forget that it has strayed, so the sentinel remembers it until the origin is right.
-    has_left = instance.has_strayed or (instance.origin in watched.origins and information.origin != instance.origin)
-    instance.has_strayed = information.has_strayed or (has_left and information.origin not in watched.origins)
+    # A restart makes the replica forget that it has strayed, so the sentinel remembers it.
+    instance.has_strayed = information.has_strayed or (instance.has_strayed and not is_holder)
     instance.origin = information.origin
     # Files without a record may be a copy of the primary's, or those of any other server.
     is_stranger = instance.is_new and information.is_data_guessed and information.keys != watched.keys

@@ -456,6 +456,71 @@ async def test_a_replica_that_has_strayed_is_the_last_choice_also_without_an_ori
     await good.shows(40, role="master")
 
 
+async def save_other_data(site) -> bytes:
+    """The snapshot of an unrelated primary with a high offset."""
+    other, replica = await start_pair(site)
+    await other.run(f"SET {{a}}other {'v' * 50_000}", "WAIT 1 0", "SAVE")
+    for each in (other, replica):
+        each.kill()
+    return (other.folder / "dump.rdb").read_bytes()
+
+
+@pytest.mark.parametrize("returner", ["primary", "replica"])
+async def test_a_failover_does_not_make_the_sentinel_forget_who_has_had_the_data(site, returner):
+    snapshot = await save_other_data(site)
+    primary, successor = await start_pair(site, replica_priority=1)
+    good, away = await site.start_replica(primary), await site.start_replica(primary)
+    await primary.run("SET k v", "WAIT 3 0")
+    await site.start_sentinel(primary)
+    for each in (away, primary):
+        each.kill()
+    await good.shows(30, master_host=successor.host, master_link_status="up")
+    await site.sleep(15)
+    stranger = primary if returner == "primary" else away
+    (stranger.folder / "dump.rdb").write_bytes(snapshot)
+    successor.kill()
+    await stranger.boot(replicaof=f"{successor.host} 6379", replica_priority=1)
+    await good.shows(60, role="master")
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_writes_that_a_replica_has_got_while_it_was_detached_do_not_count(site, restarts):
+    primary, detached = await start_pair(site)
+    good = await site.start_replica(primary)
+    await primary.run("SET k v", "WAIT 2 0")
+    await site.start_sentinel(primary)
+    primary.kill()
+    await detached.run("REPLICAOF NO ONE", "FLUSHALL", f"SET own {'v' * 5000}", f"REPLICAOF {primary.host} 6379")
+    if restarts:
+        await detached.run("SAVE")
+        detached.kill()
+        await detached.boot()
+    await good.shows(20, role="master")
+
+
+async def test_a_replica_that_was_detached_without_a_write_keeps_its_offset(site):
+    primary, detached = await start_pair(site)
+    behind = await site.start_replica(primary)
+    await site.start_sentinel(primary)
+    with site.cut(primary, behind):
+        await primary.run("SET k v", "WAIT 1 0")
+        primary.kill()
+        await detached.run("REPLICAOF NO ONE", f"REPLICAOF {primary.host} 6379")
+        await detached.shows(20, role="master")
+
+
+@pytest.mark.medium
+async def test_the_offset_of_a_standalone_server_wins_no_election(site):
+    snapshot = await save_other_data(site)
+    _, _, primary, stranger, good = await site.start_cluster(0, 0, 2, cluster_replica_validity_factor=0)
+    await primary.run("SET a v", "WAIT 2 0")
+    stranger.kill()
+    (stranger.folder / "dump.rdb").write_bytes(snapshot)
+    primary.kill()
+    await stranger.boot()
+    await good.shows(30, role="master")
+
+
 @pytest.mark.medium
 @pytest.mark.parametrize("away_s", [0, 20])
 async def test_files_from_before_the_first_key_win_no_election_against_a_full_copy(site, away_s):
