@@ -280,6 +280,7 @@ class _NextPage(RunningQuery):
     def __init__(self, catalog: Catalog, entry: Entry, ctx: Context, page: CursorRead) -> None:
         super().__init__(catalog.engine, ctx, page.cursor.timeout_ms)
         self.is_repeatable = False
+        self.outlasts_client = catalog.answers_itself()
         self.index_name = entry.definition.name
         self._catalog = catalog
         self._entry = entry

@@ -90,6 +90,10 @@ class Catalog(IndexedKeys):
         entry.dialects |= 1 << dialect
         self.dialects |= 1 << dialect
 
+    def answers_itself(self) -> bool:
+        """Whether the running command is this node's own part of a query, which a cursor may need after its client."""
+        return self.answers_share and not self.answers_node
+
     def new_scope(self) -> Scope:
         """The documents that a query of the running command sees."""
         scope = Scope()

@@ -33,6 +33,7 @@ class _IndexRead(RunningQuery):
         timeout_ms: int, missing: bytes, may_lack_documents: bool, scope: Scope, fails_if_partial: bool,
     ) -> None:  # fmt: skip
         super().__init__(catalog.engine, ctx, timeout_ms)
+        self.outlasts_client = catalog.answers_itself()
         self._catalog = catalog
         self._entry = entry
         self._argv = argv

@@ -188,6 +188,19 @@ def test_a_cursor_returns_the_documents_that_move_before_their_turn(library, mon
     assert [node.engine.parts.get(Catalog).cursors.count() for node in library.nodes] == [0, 0, 0]
 
 
+def test_a_cursor_outlasts_the_clients_that_read_it(library, monkeypatch):
+    monkeypatch.setattr("miniredis.modules.search.ft.coordinator.aggregate_merging.ROWS_A_REQUEST", 2)
+    query, replies = b"FT.AGGREGATE i * LOAD 1 @__key WITHCURSOR COUNT 1", []
+    while not query.endswith(b" 0"):
+        client = library.third.server.connect()
+        replies.append(library.ask(*query.split(), client=client))
+        client.disconnect()
+        assert not replies[-1].startswith(b"-")
+        query = b"FT.CURSOR READ i " + replies[-1].split(b"\r\n")[-2][1:]
+        monkeypatch.setattr(library.third.engine.scheduler, "budget_ns", -1)
+    assert sorted(map(int, re.findall(rb"}d(\d+)", b"".join(replies)))) == list(range(40))
+
+
 def test_a_shard_that_runs_but_cannot_be_reached_is_an_error_and_a_problem():
     library = Library()
     library.links.refusing.add(library.target.port)
