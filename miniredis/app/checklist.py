@@ -42,7 +42,8 @@ class Checklist:
         replication, logins, cluster, sentinel = self.replication, self.logins, self.cluster, self.sentinel
         if replication is not None:
             # Does this replica hold the data of its primary, and could it go on doing so?
-            yield from replication.does_it_follow_its_primary()
+            facts = logins.facts_of_primary() if logins and logins.is_primary_answering() else None
+            yield from replication.does_it_follow_its_primary(facts)
             yield from replication.is_its_data_whole()
             yield from replication.does_its_data_fit_its_limit(logins.facts_of_primary() if logins else {})
             # Does this primary accept writes, and do they reach its replicas?

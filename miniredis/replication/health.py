@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Iterator
 from typing import Final
@@ -36,7 +37,8 @@ class ReplicationHealth:
 
     # -- as a replica
 
-    def does_it_follow_its_primary(self) -> Iterator[Finding]:
+    def does_it_follow_its_primary(self, facts: dict[str, str] | None) -> Iterator[Finding]:
+        """`facts`: what the primary says of itself in trials; None if they fail."""
         link, config, address = self.link, self.engine.config, self.link.address()
         if link.state == LinkState.IDLE:
             return
@@ -50,9 +52,7 @@ class ReplicationHealth:
         elif link.state == LinkState.HANDSHAKE and silent_ms > HANDSHAKE_PATIENCE_MS:
             remedy = f"See whether that server hangs.  {kinds.TLS_REMEDY.format('tls-replication')}"
             yield Finding(kinds.PRIMARY_LINK, address, "The primary accepts the connection, but is silent", remedy)
-        elif link.state != LinkState.CONNECT and silent_ms > 1000 * max(
-            config.int("repl-timeout") / 3, 2 * config.int("repl-ping-replica-period")
-        ):
+        elif link.state != LinkState.CONNECT and silent_ms > 1000 * self._longest_silence_s(facts):
             yield Finding(kinds.PRIMARY_LINK, address, "The primary is silent", kinds.SILENCE_REMEDY)
         elif link.failure:
             yield Finding(kinds.PRIMARY_LINK, address, link.failure[0], link.failure[1] or usual)
@@ -60,6 +60,12 @@ class ReplicationHealth:
             cause = "The link times out again and again: the primary is silent for longer than repl-timeout"
             remedy = "Set repl-timeout here well above repl-ping-replica-period of the primary."
             yield Finding(kinds.REPLICA_MISMATCH, "repl-timeout", cause, remedy)
+
+    def _longest_silence_s(self, facts: dict[str, str] | None) -> float:
+        """The primary's own period of pings counts.  If a primary that answers trials does not tell it, any may do."""
+        config = self.engine.config
+        period = str(config.int("repl-ping-replica-period")) if facts is None else facts.get("ping", "")
+        return max(config.int("repl-timeout") / 3, 2 * int(period)) if period.isdecimal() else math.inf
 
     def is_its_data_whole(self) -> Iterator[Finding]:
         if self.engine.storage.is_torn:

@@ -189,6 +189,9 @@ class Logins:
     def facts_of_primary(self) -> dict[str, str]:
         return next((each.facts for each in self._trials.values() if each.peer.purpose is Purpose.PRIMARY), {})
 
+    def is_primary_answering(self) -> bool:
+        return any(peer.purpose is Purpose.PRIMARY and not each.failure for peer, each in self._trials.items())
+
     def would_each_login_work(self) -> Iterator[Finding]:
         for peer, trial in self._trials.items():
             if trial.failure:

@@ -301,3 +301,12 @@ async def test_a_replica_knows_its_own_log_although_reads_fail_in_a_full_sync(si
     await replica.boot()
     assert await replica.run("KEYS *") == [b"a"]
     await replica.run("REPLICAOF NO ONE")
+
+
+@pytest.mark.parametrize("tells_it", [True, False])
+async def test_a_primary_that_pings_rarely_is_not_silent(site, tells_it):
+    primary = await site.start(repl_ping_replica_period=45, repl_timeout=60)
+    if not tells_it:
+        primary.service.replication.replication.facts = dict  # as Redis
+    await site.start_replica(primary, repl_timeout=60)
+    await stays_healthy(site, 100)
