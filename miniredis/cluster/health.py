@@ -22,6 +22,12 @@ LINK_FAILING: Final = ProblemKind(
     "to its bus port, or correct its cluster-announce-ip and cluster-announce-bus-port.",
 )
 MEET_FAILED: Final = ProblemKind("cluster_meet_failed", "Check the address and its bus port, then repeat CLUSTER MEET.")
+FORGOTTEN: Final = ProblemKind(
+    "cluster_node_forgotten",
+    "Send CLUSTER MEET here with each of these addresses.  But if a node was to leave the cluster, send CLUSTER FORGET "
+    "with its ID to the others, and stop it.",
+    grace_ms=20_000,
+)
 NO_ADDRESS: Final = ProblemKind(
     "primary_address",
     "Start that node, and run CLUSTER MEET with its address.  If it is gone for good, send CLUSTER FAILOVER TAKEOVER "
@@ -80,7 +86,7 @@ TAKEOVER_TIMEOUTS: Final = 2
 MIN_TAKEOVER_MS: Final = 10_000
 #: A slot is reported if it has been open for this time without a key that moves.
 OPEN_PATIENCE_MS: Final = 20_000
-MAX_RANGES_SHOWN: Final = 5
+MAX_SHOWN: Final = 5
 
 
 class ClusterHealth:
@@ -111,9 +117,16 @@ class ClusterHealth:
                 cause, remedy = _explain(node)
                 remedy = f"{remedy or LINK_FAILING.remedy}  {self._rivalry(node)}{_if_gone(node)}"
                 yield Finding(LINK_FAILING, f"{node.id.decode()} at {_address(node)}", cause, remedy)
+        if strangers := self._strangers():
+            shown = " ".join(f"{node.ip.decode()}:{node.port or node.tls_port}" for node in strangers[:MAX_SHOWN])
+            cause = f"These nodes do not know this one, and would give it no vote: {shown}"
+            yield Finding(FORGOTTEN, "", cause + " and more" * (len(strangers) > MAX_SHOWN))
         if primary is not None and not (primary.ip and primary.port_by(tls=False)):
             cause = f"The primary {primary.id.decode()} has no address for replication"
             yield Finding(NO_ADDRESS, "", cause, self._rivalry(primary) + NO_ADDRESS.remedy)
+
+    def _strangers(self) -> list[ClusterNode]:
+        return [node for node in self.view.peers() if not node.knows_us and not node.flags & (UNREACHABLE | HANDSHAKE)]
 
     def _rivalry(self, gone: ClusterNode) -> str:
         """A warning before the advice to replace a primary, if the other nodes may have given its slots away."""
@@ -257,6 +270,8 @@ class ClusterHealth:
             detail = "This replica has never had the data."
             remedy = f"Start the primary.  If it is gone for good, send CLUSTER FAILOVER {order} to {WITH_DATA}.  "
             remedy += "Send it to this replica only if there is none, and DBSIZE shows that the others are empty too."
+        elif any(node.slots for node in self._strangers()):
+            detail, remedy = "Other primaries do not know this replica.", "Do what cluster_node_forgotten says."
         elif not has_majority:
             detail = "The other primaries are no majority, so they cannot elect one."
             remedy = "Start the missing primaries.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER here."
@@ -300,8 +315,8 @@ def _gaps(ranges: list[tuple[int, int]]) -> Ranges:
 
 
 def _shown(ranges: Ranges) -> str:
-    texts = [str(first) if first == last else f"{first}-{last}" for first, last in ranges[:MAX_RANGES_SHOWN]]
-    return " ".join(texts) + " and more" * (len(ranges) > MAX_RANGES_SHOWN)
+    texts = [str(first) if first == last else f"{first}-{last}" for first, last in ranges[:MAX_SHOWN]]
+    return " ".join(texts) + " and more" * (len(ranges) > MAX_SHOWN)
 
 
 def _explain(node: ClusterNode) -> tuple[str, str]:

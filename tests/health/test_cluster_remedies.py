@@ -322,6 +322,53 @@ async def test_a_search_fails_while_a_primary_has_keys_in_slots_without_an_owner
     await node.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
 
 
+@ends_healthy
+@pytest.mark.parametrize("dies", [False, True])
+async def test_a_replica_that_the_others_have_forgotten(site, dies):
+    *others, primary, replica = await site.start_cluster(0, 0, 1)
+    primary_id = primary.node_id()
+    for node in (*others, primary):
+        await node.reply(f"CLUSTER FORGET {replica.node_id()}")
+    if dies:  # it has missed the time in which the others report that
+        await replica.stop()
+        await site.sleep(61)
+        await replica.boot()
+    await lists(replica, "cluster_node_forgotten", f"{others[0].host}:6379", "CLUSTER MEET")
+    if dies:
+        primary.kill()
+        await lists(replica, "cluster_failover_stuck", "do not know this replica")
+    for node in others if dies else [*others, primary]:
+        await replica.run(f"CLUSTER MEET {node.host} 6379")
+    if dies:
+        await replica.shows(40, role="master")
+        await everywhere(site, f"CLUSTER FORGET {primary_id}")
+
+
+@pytest.mark.parametrize("has_keys", [False, True])
+async def test_a_search_counts_a_restarted_replica_of_an_earlier_release_if_it_has_keys(site, has_keys):
+    node, owner, replica = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
+    await node.repeat(CREATE_INDEX)
+    await owner.run("HSET a t word" if has_keys else "PING", "WAIT 1 0")
+    await replica.run("SAVE")
+    for each in (replica, owner):
+        each.kill()
+    await replica.boot()
+    # Release 0.8 has no record of its data, and does not know the question.
+    replica.service.replication.replication.history.has_data = False
+    del replica.engine.role.node_options[b"has-keys"]
+    await lists(node, "cluster_slots_unserved")
+    assert ("has keys in them" in str(await node.reply("FT.SEARCH i word"))) == has_keys
+
+
+async def test_a_replica_with_imported_keys_is_no_copy_of_their_dead_owner(site):
+    target, source, replica = await site.start_cluster(1, 0, cluster_require_full_coverage="no")
+    await target.repeat(CREATE_INDEX)
+    await target.run(f"CLUSTER SETSLOT 15495 IMPORTING {source.node_id()}", "ASKING", "HSET a t word", "WAIT 1 0")
+    source.kill()
+    await lists(target, "cluster_slots_unserved")
+    assert await replica.run("FT.SEARCH i word") == [0]
+
+
 async def test_a_search_fails_at_once_if_only_the_replica_of_a_dead_primary_has_keys_without_an_owner(site):
     node, owner, replica = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
     await node.repeat(CREATE_INDEX)

@@ -32,7 +32,7 @@ from miniredis.cluster.protocol.messages import (
     Vote,
     VoteRequest,
 )
-from miniredis.cluster.protocol.node import CANNOT_VOTE
+from miniredis.cluster.protocol.node import OWN_FLAGS
 from miniredis.cluster.protocol.ranges import Ranges
 from miniredis.keyspace.slots import SLOTS
 
@@ -172,7 +172,7 @@ def _frame(
     start = HEADER.pack(
         SIGNATURE, HEADER.size + len(body), VERSION, port, kind, gossip, header.current_epoch, header.config_epoch,
         header.offset, header.node_id, bitmap_of(header.slots), header.primary_id, header.ip, extensions,
-        READS_LINES if tells_lines else b"", other_port, header.bus_port, header.flags & ~CANNOT_VOTE | READS,
+        READS_LINES if tells_lines else b"", other_port, header.bus_port, header.flags & ~OWN_FLAGS | READS,
         not header.is_up, bytes([marks]),
     )  # fmt: skip
     return start + body
@@ -241,7 +241,7 @@ def decode(frame: bytes, wall_ms: int, by_tls: bool) -> tuple[Message | None, Di
         bool(frame[HEADER.size - 3] & HAS_EXTENSIONS), bool(header.flags & READS_LIGHT_PUBLISH),
         unused.startswith(READS_LINES),
     )  # fmt: skip
-    header.flags &= ~(READS | CANNOT_VOTE)
+    header.flags &= ~(READS | OWN_FLAGS)
     body = frame[HEADER.size :]
     if kind in (PING, PONG, MEET):
         end = gossip_count * GOSSIP.size

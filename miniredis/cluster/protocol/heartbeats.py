@@ -16,6 +16,7 @@ from miniredis.cluster.protocol.node import (
     HANDSHAKE,
     MEET,
     NOADDR,
+    TO_STRANGER,
     ClusterNode,
     Link,
 )
@@ -142,6 +143,8 @@ class Heartbeats(Sender):
             view.save_later(sync=True)
         sender.offset, sender.announced_epoch, sender.announced_slots = header.offset, header.config_epoch, header.slots
         sender.is_unsaved = header.flags & CANNOT_VOTE != 0
+        # A node opens links only to those that it knows.
+        sender.knows_us = link.node is None or (sender.knows_us and not header.flags & TO_STRANGER)
         if header.is_paused and self.myself.primary is sender:
             self.manual.receive_offset(header.offset)
 
@@ -161,7 +164,9 @@ class Heartbeats(Sender):
                 view.routes_changed = True
             if is_met and sender is None:
                 self.membership.was_met(header, link)
-            self.send(link, self._ping(PingKind.PONG, sender))
+            pong = self._ping(PingKind.PONG, sender)
+            pong.header.flags |= TO_STRANGER if sender is None else 0
+            self.send(link, pong)
         node = link.node
         if node is not None:
             if not self.membership.answered(link, node, sender, header):
@@ -181,6 +186,8 @@ class Heartbeats(Sender):
             # It is a password for AUTH on this server: accept it only from nodes that we have connected to ourselves.
             view.internal_secret = min(view.internal_secret, header.secret)
         for node_id, for_s in message.forgotten:
+            if node_id == view.myself.id and node is not None:
+                sender.knows_us = False
             self.membership.forget(node_id, for_s)
         if view.find(sender.id) is not sender:
             return

@@ -23,6 +23,9 @@ MIGRATE_TO: Final = 256  # a primary that may receive replicas of others
 NOFAILOVER: Final = 512
 #: Only in the headers of our own lines: the sender cannot save a vote.
 CANNOT_VOTE: Final = 1 << 15
+#: Likewise: the sender does not know the receiver.
+TO_STRANGER: Final = 1 << 14
+OWN_FLAGS: Final = CANNOT_VOTE | TO_STRANGER
 
 FLAG_NAMES: Final = (
     (MYSELF, b"myself"),
@@ -59,6 +62,7 @@ class ClusterNode:
         "inbound",
         "ip",
         "is_unsaved",
+        "knows_us",
         "link",
         "link_failure",
         "offset",
@@ -117,6 +121,8 @@ class ClusterNode:
         self.has_accepted = False
         #: Whether its last attempt to save its state has failed: then it can neither vote nor ask for votes.
         self.is_unsaved = False
+        #: False from a reply that shows that it does not know this node, as after CLUSTER FORGET, until it connects.
+        self.knows_us = True
         self.inbound: Link | None = None  # the link that it opened
         #: It rejected a binary frame: our links to it begin with lines.
         self.reads_lines_only = False

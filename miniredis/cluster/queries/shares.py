@@ -22,7 +22,7 @@ from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
 from miniredis.cluster.host import EngineEnvironment
-from miniredis.cluster.ownership.record import format_mask, parse_mask, slots_of
+from miniredis.cluster.ownership.record import Kind, format_mask, parse_mask, slots_of
 from miniredis.cluster.protocol.ranges import mask_of
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
@@ -163,6 +163,9 @@ def has_keys(world: EngineEnvironment, text: bytes) -> bytes:
     record = world.record
     # A node that has lost its nodes.conf can still replace its primary with the keys that it has kept.
     stale = world.foreign & ~(record.owned & ~record.copies | (record.kept() if world.left_shard()[1] else 0))
+    if world.view is not None and world.engine.role.is_replica:
+        for node in world.view.primaries():  # keys that its primary has imported do not make it a copy of their owner
+            stale |= mask_of(node.ranges) & record.slots(Kind.IMPORTING)
     if world.left_shard()[0] and world.engine.role.is_replica:
         stale &= ~world.stored_record().owned
     try:
