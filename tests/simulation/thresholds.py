@@ -112,7 +112,7 @@ EXCUSED = {
         datatypes.streams.stream_ids.* datatypes.streams.streams.MAX_BLOCK_BYTES commands.arrays.* commands.strings.*
         commands.footprint.* commands.random_replies.DRAWN_WITHIN dispatch.clients.client_limits.*
         dispatch.clients.session.DRAWN_AHEAD_BYTES cluster.protocol.messages.* cluster.migration.redis_fetch.*
-        cluster.migration.slot_stream.MAX_BUFFER_BYTES scripting.sandbox.MARGIN persistence.child.*""",
+        cluster.migration.slot_stream.MAX_BUFFER_BYTES persistence.child.*""",
     "They change only what the server reports or logs.": """engine_commands.* dispatch.stats.* dispatch.problems.*
         dispatch.acl.acl_log.* keyspace.samples.* *.FAILURES_LOGGED *.MAX_LISTED *.health.* replication.stream.*""",
     "They are times.  The waits and proofs of the checks rest on them, and slow disks and stalls pass them.": """*_MS
