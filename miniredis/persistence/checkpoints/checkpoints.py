@@ -327,8 +327,11 @@ class Checkpoints:
     # -- checkpoints
 
     def holds_files(self) -> bool:
-        """Whether the manifest and its files must stay for a backup, as of `review`."""
-        return policy.is_hold_asked(self.room.figures) and not self._overrides_hold
+        """Whether the manifest and its files must stay for a backup, as of `review`.
+
+        A backup waits for the end of BGREWRITEAOF.  Until then checkpoints go on, since writers may depend on them.
+        """
+        return policy.is_hold_asked(self.room.figures) and not (self._overrides_hold or self.is_compacting())
 
     def is_due(self) -> bool:
         """Whether a checkpoint should begin, as of `review`."""

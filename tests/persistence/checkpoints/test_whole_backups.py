@@ -10,6 +10,7 @@ from miniredis.data_folder.disk import Disk
 from miniredis.formats.manifest import BASE
 from miniredis.persistence.history.archive import read_contents
 from miniredis.persistence.history.timeline import Timeline
+from persistence.checkpoints.metered import some_keys
 from persistence.checkpoints.test_limits import figure
 
 
@@ -46,6 +47,18 @@ def test_a_log_beyond_maxdisk_is_replaced_with_a_warning(begin):
     overwrite(server, 70)
     assert server.said("A copy of them that is being made now will not load")
     assert figure(server, "aof_checkpoints") == 2
+
+
+def test_writers_do_not_wait_for_all_merges_of_the_rewrite_that_a_backup_awaits(folder):
+    server = folder.filled(400, maxdisk=500_000)
+    server.order(["DEL", *some_keys(400)[::20]], "BGREWRITEAOF", "CONFIG SET auto-aof-rewrite-percentage 0")
+    while not server.persistence.checkpoints.is_compacting():
+        server.turn()
+    server.fill([b"new%d" % each for each in range(150)])
+    assert server.error("SET more data").startswith(b"OOM")
+    assert server.figure("aof_rewrite_in_progress")
+    server.rest()
+    assert not server.figure("aof_rewrite_in_progress")
 
 
 def test_a_server_that_has_started_without_rewrites_does_not_fill_the_disk(begin):
