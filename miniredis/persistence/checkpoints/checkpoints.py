@@ -162,7 +162,7 @@ class Checkpoints:
         self._spilled_bytes = 0
         #: Set from a blocking spill until no operation runs and the manifest lists all segments.
         self._has_spilled = False
-        #: Whether an operation was running at the last `review`.
+        #: Whether an operation was running at the last `review`, or a merge has begun since.
         self._was_busy = False
         self._are_merges_behind = False
         self._retry_ms = 0
@@ -237,16 +237,16 @@ class Checkpoints:
         if self.is_closing:
             self.room.evict_excess()
         self.segments.open_more()
-        self._note_progress(is_busy)
+        may_go_on, self._was_busy = is_busy or self._was_busy, is_busy
+        self._note_progress(may_go_on)
         self.room.review(self._measure(), is_busy, self.failure)
-        self.gate.release_writers(is_busy)
+        self.gate.release_writers(is_busy, may_go_on)
         now = self.room.figures
         if policy.is_hold_asked(now) and policy.must_end_hold(now) and not (self._overrides_hold or is_busy):
             self._overrides_hold = True
             self._engine.log("warning", HOLD_OVERRIDDEN)
 
-    def _note_progress(self, is_busy: bool) -> None:
-        may_go_on, self._was_busy = is_busy or self._was_busy, is_busy
+    def _note_progress(self, may_go_on: bool) -> None:
         self._has_spilled = self._has_spilled and (may_go_on or not self.store.is_committed())
         # A spill keeps merges from beginning until a checkpoint has committed it (invariants 6 and 12).  Only the
         # merges with priority count, because further ones could take minutes.
@@ -476,6 +476,7 @@ class Checkpoints:
             size = min(segment_bytes(self.store.account.data()), self.room.reserve.room_for_merge())
             for table, backing in sorted(self.store.sets(), key=lambda each: -merging.most_dead_share(each[1])):
                 if merged := merging.choose(backing, size, percent, self._compacts_up_to):
+                    self._was_busy = True  # it may end before the next review
                     return self._merge_steps(table, backing, merged)
             self.room.note_no_merge()
             if all(each.is_committed or each.is_replaced for each in self.store.segments.values()):

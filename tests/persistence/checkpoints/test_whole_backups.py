@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from functools import partial
 from random import Random
 
 import pytest
@@ -59,6 +60,18 @@ def test_writers_do_not_wait_for_all_merges_of_the_rewrite_that_a_backup_awaits(
     assert server.figure("aof_rewrite_in_progress")
     server.rest()
     assert not server.figure("aof_rewrite_in_progress")
+
+
+def test_no_writer_passes_maxdisk_between_two_slow_merges(folder):
+    server = folder.filled(400, maxdisk=500_000)
+    server.order(["DEL", *some_keys(400)[::20]])
+    server.fill([b"large%d" % each for each in range(40)])
+    server.order("BGREWRITEAOF")
+    while not server.persistence.checkpoints.is_compacting():
+        server.turn()
+    server.fill([b"new%d" % each for each in range(110)])
+    server.turn = partial(server.turn, 3)
+    assert server.error("SET more data").startswith(b"OOM")
 
 
 def test_a_server_that_has_started_without_rewrites_does_not_fill_the_disk(begin):
