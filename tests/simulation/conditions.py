@@ -33,6 +33,8 @@ class Condition(NamedTuple):
     offered: int = 0
     #: Whether a CLUSTER FAILOVER with it has begun, and has neither ended nor timed out.
     is_handing_over: bool = False
+    #: Its ID in the cluster, which a hard reset replaces.
+    node_id: str = ""
 
 
 class Conditions:
@@ -62,6 +64,7 @@ class Conditions:
                 machine.service.replication.replication.primary_link.is_loading(),
                 world.record.slots(Kind.OFFER) if world else 0,
                 bool(cluster and cluster.cluster and cluster.cluster.participant.manual.is_on()),
+                world.view.myself.id if world else "",
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))

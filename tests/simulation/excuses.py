@@ -286,6 +286,11 @@ def _shard_did_not_answer(case: Case) -> bool:
     return case.request.has_run and any(each.had(OUTAGES, case.since_s) for each in mates)
 
 
+@proves(rb"^TRYAGAIN This node has forgotten a primary")
+def _node_was_reset(case: Case) -> bool:
+    return case.asks_shards() and case.has_changed("node_id")
+
+
 @proves(rb"^TRYAGAIN")
 def _owner_was_undecided(case: Case) -> bool:
     if case.words[:2] == [b"CLUSTER", b"SETSLOT"] and case.was(lambda each: each.offered >> int(case.words[2]) & 1):
