@@ -158,6 +158,8 @@ async def stop_before_replica(site, chance) -> None:
         site.world.require(process.is_alive or stall.called, f"{primary} stops while {replica} is behind")
         if chance.random() < 0.4:
             await primary.call_all(["SHUTDOWN ABORT"], foreseen=(b"ERR No shutdown",))
+        else:  # a replica that is far behind needs longer than its stall to catch up
+            await site.demand(lambda: f"{primary} does not stop" if process.is_alive else "")
     await stall
     await site.world.sleep(0.3)
 
