@@ -360,6 +360,26 @@ async def test_a_search_counts_a_restarted_replica_of_an_earlier_release_if_it_h
     assert ("has keys in them" in str(await node.reply("FT.SEARCH i word"))) == has_keys
 
 
+async def test_a_search_after_a_start_waits_for_news_of_a_shard_that_has_another_primary(site):
+    owner, _, away = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
+    await owner.repeat(CREATE_INDEX)
+    await owner.run("HSET b t word")
+    await away.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'b'\]")
+    await away.run("SAVE")
+    away.kill()
+    heir = await site.start(**NODE, cluster_require_full_coverage="no")
+    await heir.run(f"CLUSTER MEET {owner.host} 6379")
+    await heir.repeat(f"CLUSTER REPLICATE {owner.node_id()}")
+    await heir.shows(20, master_link_status="up")
+    await site.sleep(2)
+    await heir.run("CLUSTER FAILOVER")
+    await owner.shows(20, role="slave")
+    owner.kill()
+    await away.boot()
+    assert await away.reply("FT.SEARCH i word NOCONTENT") == [1, b"b"]
+    assert "shard_not_answering" not in away.log()
+
+
 async def test_a_replica_with_imported_keys_is_no_copy_of_their_dead_owner(site):
     target, source, replica = await site.start_cluster(1, 0, cluster_require_full_coverage="no")
     await target.repeat(CREATE_INDEX)
