@@ -24,10 +24,11 @@ class Objection(StrEnum):
     OUTDATED = "It has lost its primary too long ago"
     NO_DATA = "It has never had the data"
     NO_KEYS = "It has no keys and has not been in step, while another server may have keys"
+    LOST_WRITES = "It has restarted from an older snapshot, and lacks writes that it had"
 
 
-#: Such a replica would empty the other servers.
-WITHOUT_DATA: Final = (Objection.NO_DATA, Objection.NO_KEYS)
+#: Such a replica would delete data that the other servers have.
+WITHOUT_DATA: Final = (Objection.NO_DATA, Objection.NO_KEYS, Objection.LOST_WRITES)
 
 
 def objection(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: int) -> Objection | None:
@@ -47,7 +48,9 @@ def objection(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: 
         return Objection.NO_DATA
     if replica.primary_link_down_ms > _longest_link_down_ms(primary, now_ms):
         return Objection.OUTDATED
-    return Objection.NO_KEYS if replica.may_lack_keys() else None
+    if replica.may_lack_keys():
+        return Objection.NO_KEYS
+    return Objection.LOST_WRITES if replica.has_lost_writes else None
 
 
 def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
@@ -62,7 +65,7 @@ def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
 def holder_of_data(primary: Instance) -> Instance | None:
     """A replica that answers and has the data, whatever else speaks against its promotion."""
     answering = [each for each in primary.replicas.values() if each.is_connected and each.info_ms and not each.is_down]
-    holders = [each for each in answering if not each.lacks_data() and not each.may_lack_keys()]
+    holders = [each for each in answering if not (each.lacks_data() or each.may_lack_keys() or each.has_lost_writes)]
     return next((each for each in holders if not each.is_alias_of(primary)), None)
 
 
@@ -70,12 +73,16 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     """The best replica against which there is no objection.
 
     A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
-    promotion, and only while the primary is down and no other replica offers the data.
+    promotion, and only while the primary is down and no other replica offers the data.  The same holds for one that has
+    lost writes, unless the failover would choose a replica that is older still.
     """
     judged = {each: objection(sentinel, primary, each, now_ms) for each in primary.replicas.values()}
     good = [each for each, found in judged.items() if found is None]
-    if not good and is_forced and primary.is_down and holder_of_data(primary) is None:
-        good = [each for each, found in judged.items() if found in WITHOUT_DATA]
+    set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES]
+    if good:
+        good += [each for each in set_back if all(1 < other.offset < each.offset for other in good)]
+    elif is_forced and primary.is_down and holder_of_data(primary) is None:
+        good = set_back or [each for each, found in judged.items() if found in WITHOUT_DATA]
     return min(good, key=_rank, default=None)
 
 

@@ -26,6 +26,9 @@ class Information:
         #: The replication ID before the present one, and the offsets of the first write after it and of the last one.
         self.second_id = b""
         self.second_offset = self.own_offset = 0
+        #: The writes since its last snapshot began, and whether it is saving a newer one.
+        self.unsaved_changes = 0
+        self.is_saving = False
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
@@ -52,6 +55,11 @@ class Information:
         """The replication IDs in which its offset counts.  Writes of its own have parted it from the second one."""
         has_parted = self.own_offset >= self.second_offset and not (self.role == Role.REPLICA and self.was_in_step())
         return {self.sync.replication_id, b"" if has_parted else self.second_id} - {b"", b"0" * 40}
+
+    def offsets(self) -> dict[bytes, int]:
+        """How far its data reaches in each of its replication IDs."""
+        earlier = {self.second_id: self.second_offset - 1} if self.second_offset > 0 else {}
+        return earlier | {self.sync.replication_id: self.own_offset}
 
     def was_in_step(self) -> bool:
         """Whether its data has come over its present link.  Redis reports -1 for a link that has never been up."""
@@ -91,6 +99,10 @@ def read_information(text: bytes) -> Information:
             found.second_offset = _number(value)
         elif name == b"master_repl_offset":
             found.own_offset = _number(value)
+        elif name == b"rdb_changes_since_last_save":
+            found.unsaved_changes = _number(value)
+        elif name == b"rdb_bgsave_in_progress":
+            found.is_saving = value == b"1"
         elif name == b"replica_announced":
             found.is_announced = value != b"0"
         elif name == b"replica_has_data":

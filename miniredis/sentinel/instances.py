@@ -289,6 +289,11 @@ class Instance:
         self.was_in_step = False
         #: Whether the primary had keys at its last INFO, but did not list this replica as online.
         self.has_missed_keys = False
+        #: The replication IDs and the offset at which it last had writes that none of its snapshots had.
+        self.unsaved_ids: set[bytes] = set()
+        self.unsaved_offset: int = 0
+        #: Whether it has restarted from such a snapshot, and has not been in step since.
+        self.has_lost_writes = False
         self.is_over_limit = self.differs = False
         self.primary_changed_ms: int = now_ms
         #: The server outside of the group from which this sentinel has last ordered it back, and when.

@@ -637,3 +637,83 @@ async def test_a_manual_failover_works_before_the_primary_has_heard_of_the_new_r
     view.make_primary(view.find(await replica.run("CLUSTER MYID")))
     await client.run("CLUSTER FAILOVER")
     await replica.shows(4, role="master")
+
+
+async def start_with_an_old_snapshot(site, *, has_keys=True, copies=0):
+    """A sentinel that has seen a replica with a write that its snapshot lacks; the primary, it, and other replicas."""
+    primary, old = await start_pair(site)
+    others = [await site.start_replica(primary, **LOG) for _ in range(copies)]
+    await primary.run("SET first 1" if has_keys else "PING", f"WAIT {copies + 1} 0")
+    await old.run("SAVE")
+    await primary.run("SET k v", f"WAIT {copies + 1} 0")
+    return await site.start_sentinel(primary), primary, old, others
+
+
+@pytest.mark.parametrize("has_keys", [False, True])
+@pytest.mark.parametrize("as_primary", [False, True])
+async def test_a_replica_that_has_lost_writes_in_a_crash_is_promoted_only_by_an_operator(site, has_keys, as_primary):
+    sentinel, primary, old, _ = await start_with_an_old_snapshot(site, has_keys=has_keys)
+    primary.kill()
+    await restart(old, **({"replicaof": "no one"} if as_primary else {}))
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    await site.sleep(20)
+    await sentinel.repeat("SENTINEL CKQUORUM m", ".*older snapshot.*")
+    await lists(sentinel, "sentinel_failover_failed", "SENTINEL FAILOVER m")
+    await sentinel.repeat("SENTINEL FAILOVER m", within_s=20)
+    await site.until(lambda: "+switch-master" in sentinel.log())
+
+
+@pytest.mark.parametrize("has_saved", [False, True])
+async def test_a_snapshot_that_lacks_only_pings_and_hellos_is_promoted(site, has_saved):
+    primary, replica = await start_pair(site)
+    await primary.run("SET k v", "WAIT 1 0")
+    await replica.run("PING" if has_saved else "SAVE")
+    await site.start_sentinel(primary)
+    await replica.run("SAVE" if has_saved else "PING")
+    await site.sleep(12)
+    primary.kill()
+    await restart(replica)
+    await replica.shows(20, role="master")
+
+
+async def test_an_old_snapshot_does_not_replace_a_full_copy_that_starts_later(site):
+    sentinel, primary, old, [full] = await start_with_an_old_snapshot(site, copies=1)
+    await site.sleep(0.2)
+    primary.kill()
+    full.kill()
+    await restart(old, replica_priority=1)
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    await full.boot()
+    await old.repeat("GET k", "b'v'", within_s=60)
+
+
+async def test_an_operator_promotes_an_old_snapshot_before_a_replica_without_data(site):
+    sentinel, primary, old, _ = await start_with_an_old_snapshot(site)
+    empty = await site.start_replica(primary)
+    await sentinel.repeat("SENTINEL REPLICAS m", f".*{empty.host}.*", within_s=20)
+    primary.kill()
+    empty.kill()
+    await restart(old)
+    await empty.boot(replica_priority=1)
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    await sentinel.repeat("SENTINEL FAILOVER m", within_s=20)
+    await empty.repeat("GET first", "b'1'", within_s=60)
+
+
+async def test_an_old_snapshot_is_promoted_if_the_other_replica_is_older_still(site):
+    primary, old = await start_pair(site)
+    behind = await site.start_replica(primary)
+    await primary.run("SET first 1", "WAIT 2 0")
+    sentinel = await site.start_sentinel(primary)
+    await behind.run("SAVE")
+    behind.kill()
+    await primary.run("SET second 2", "WAIT 1 0")
+    await old.run("SAVE")
+    await primary.run("SET third 3", "WAIT 1 0")
+    await site.sleep(11)
+    primary.kill()
+    old.kill()
+    await old.boot()
+    await behind.boot()
+    await behind.repeat("GET second", "b'2'", within_s=60)
+    assert "no-good-slave" not in sentinel.log()
