@@ -35,6 +35,13 @@ class Condition(NamedTuple):
     is_handing_over: bool = False
     #: Its ID in the cluster, which a hard reset replaces.
     node_id: str = ""
+    #: The keys of another server's MIGRATE that wait for room on the disk.
+    waiting_imports: tuple = ()
+
+
+def _waiting_imports(checkpoints) -> tuple:
+    requests = checkpoints.gate._for_room.requests.values() if checkpoints else ()
+    return tuple(each.argv[1] for each in requests if each.argv[0].upper() == b"RESTORE-ASKING")
 
 
 class Conditions:
@@ -65,6 +72,7 @@ class Conditions:
                 world.record.slots(Kind.OFFER) if world else 0,
                 bool(cluster and cluster.cluster and cluster.cluster.participant.manual.is_on()),
                 world.view.myself.id if world else "",
+                _waiting_imports(machine.service.persistence.persistence.checkpoints),
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))
@@ -81,6 +89,14 @@ class Conditions:
             for name, entry in entries
             for each in [name, *entry.aliases]
         )
+
+    def longest_import_wait_s(self, since_s: float) -> float:
+        """The longest wait of one key for room since then.  It waits twice if its old value is read in between."""
+        began: dict[bytes, float] = {}
+        ends = [seen_s for seen_s, _ in self._seen[1:]] + [self._machine.world.now]
+        periods = [(seen, end_s) for seen, end_s in zip(self._seen, ends, strict=True) if seen[0] >= since_s]
+        waits = [end_s - began.setdefault(key, at_s) for (at_s, then), end_s in periods for key in then.waiting_imports]
+        return max(waits, default=0.0)
 
     def since(self, time_s: float) -> list[Condition]:
         found = []

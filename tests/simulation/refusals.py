@@ -123,7 +123,10 @@ def _source_was_replaced(case: Case) -> bool:
 
 @proves(rb"^IOERR")
 def _target_did_not_answer(case: Case) -> bool:
-    return any(case.site.shard_had(each, OUTAGES, case.since_s) for each in (case.machine, _target_of(case)))
+    """A target at its limit lets writes wait in turn for checkpoints, and many clients may be before a key."""
+    target, timeout_s = _target_of(case), int(case.request.argv[5]) / 1000
+    was_held = b"timeout reading" in case.error and target.conditions.longest_import_wait_s(case.since_s) >= timeout_s
+    return was_held or any(case.site.shard_had(each, OUTAGES, case.since_s) for each in (case.machine, target))
 
 
 @proves(rb"^ERR Target instance replied with error: ", is_first=True)
