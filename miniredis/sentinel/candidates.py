@@ -24,7 +24,7 @@ class Objection(StrEnum):
     OUTDATED = "It has lost its primary too long ago"
     NO_DATA = "It has never had the data"
     NO_KEYS = "It has no keys and has not been in step, while another server may have keys"
-    LOST_WRITES = "It has restarted from an older snapshot, and lacks writes that it had"
+    LOST_WRITES = "It has restarted from an older snapshot, and lacks writes that the primary has logged"
 
 
 #: Such a replica would delete data that the other servers have.
@@ -50,7 +50,7 @@ def objection(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: 
         return Objection.OUTDATED
     if replica.may_lack_keys():
         return Objection.NO_KEYS
-    return Objection.LOST_WRITES if replica.has_lost_writes else None
+    return Objection.LOST_WRITES if replica.has_lost_writes() else None
 
 
 def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
@@ -65,7 +65,7 @@ def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
 def holder_of_data(primary: Instance) -> Instance | None:
     """A replica that answers and has the data, whatever else speaks against its promotion."""
     answering = [each for each in primary.replicas.values() if each.is_connected and each.info_ms and not each.is_down]
-    holders = [each for each in answering if not (each.lacks_data() or each.may_lack_keys() or each.has_lost_writes)]
+    holders = [each for each in answering if not (each.lacks_data() or each.may_lack_keys() or each.has_lost_writes())]
     return next((each for each in holders if not each.is_alias_of(primary)), None)
 
 
@@ -80,7 +80,7 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     good = [each for each, found in judged.items() if found is None]
     set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES]
     if good:
-        good += [each for each in set_back if all(1 < other.offset < each.offset for other in good)]
+        good += [each for each in set_back if all(other.likely_offset() < each.offset for other in good)]
     elif is_forced and primary.is_down and holder_of_data(primary) is None:
         good = set_back or [each for each, found in judged.items() if found in WITHOUT_DATA]
     return min(good, key=_rank, default=None)

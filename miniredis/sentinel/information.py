@@ -26,9 +26,9 @@ class Information:
         #: The replication ID before the present one, and the offsets of the first write after it and of the last one.
         self.second_id = b""
         self.second_offset = self.own_offset = 0
-        #: The writes since its last snapshot began, and whether it is saving a newer one.
-        self.unsaved_changes = 0
-        self.is_saving = False
+        #: The writes since its last snapshot, and whether it has an append-only file.
+        self.changes = 0
+        self.has_log = False
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
@@ -100,9 +100,9 @@ def read_information(text: bytes) -> Information:
         elif name == b"master_repl_offset":
             found.own_offset = _number(value)
         elif name == b"rdb_changes_since_last_save":
-            found.unsaved_changes = _number(value)
-        elif name == b"rdb_bgsave_in_progress":
-            found.is_saving = value == b"1"
+            found.changes = _number(value)
+        elif name == b"aof_enabled":
+            found.has_log = value == b"1"
         elif name == b"replica_announced":
             found.is_announced = value != b"0"
         elif name == b"replica_has_data":

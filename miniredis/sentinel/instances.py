@@ -13,6 +13,8 @@ from typing import Final, Protocol
 
 from miniredis.resp.errors import ReplyError
 
+#: No replication offset is higher.
+MAX_OFFSET: Final = 2**63 - 1
 #: The words of an error for a command that the user may not run, or that has another name.
 _REFUSALS: Final = ("NOPERM", "ERR unknown command")
 #: Commands whose first argument belongs to their name.
@@ -289,11 +291,12 @@ class Instance:
         self.was_in_step = False
         #: Whether the primary had keys at its last INFO, but did not list this replica as online.
         self.has_missed_keys = False
-        #: The replication IDs and the offset at which it last had writes that none of its snapshots had.
-        self.unsaved_ids: set[bytes] = set()
-        self.unsaved_offset: int = 0
-        #: Whether it has restarted from such a snapshot, and has not been in step since.
-        self.has_lost_writes = False
+        #: As `Information.offsets`: at its last INFO, and at the last one at which it was in step.
+        self.offsets: dict[bytes, int] = {}
+        self.reached: dict[bytes, int] = {}
+        #: Of a primary: its count of writes.  For its replication IDs: an offset after which its log has got one.
+        self.changes: int = 0
+        self.logged_after: dict[bytes, int] = {}
         self.is_over_limit = self.differs = False
         self.primary_changed_ms: int = now_ms
         #: The server outside of the group from which this sentinel has last ordered it back, and when.
@@ -361,6 +364,25 @@ class Instance:
         has_left = self.has_strayed or self.has_lost_stream or not (self.follows_primary() or self.has_restarted)
         has_left |= self.name in primary.holders and self.has_other_origin(is_sure=False)
         return self.has_missed_keys or (has_left and primary.keys != 0)
+
+    def has_lost_writes(self) -> bool:
+        """Whether this replica has come back from a crash with a snapshot that lacks writes in the primary's log.
+
+        A lower offset alone does not show that, since pings and hellos count in it too.  A primary without a log may
+        come back with less still.  A member of a synchronous group fetches what it lacks.
+        """
+        if self.primary is None or self.was_in_step or not self.reached or self.sync.takes_part():
+            return False
+        logged_after = self.primary.logged_after
+        known = [(history, offset) for history, offset in self.offsets.items() if history in logged_after]
+        return len(known) > 0 and all(
+            offset <= logged_after[history] and offset < self.reached.get(history, MAX_OFFSET)
+            for history, offset in known
+        )
+
+    def likely_offset(self) -> int:
+        """Its offset; after a restart from a log, which loses that, the last one that was seen."""
+        return self.offset if self.offset > 1 else max(self.reached.values(), default=0)
 
     def has_other_history(self) -> bool:
         """Whether its offset counts other writes than those of the primary.

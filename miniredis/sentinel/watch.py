@@ -12,7 +12,7 @@ from miniredis.resp.replies import Status
 from miniredis.sentinel import failover, quorum
 from miniredis.sentinel.hello import CHANNEL, Hello, parse_hello
 from miniredis.sentinel.information import Information, read_information
-from miniredis.sentinel.instances import Address, Channel, FailoverStep, Instance, Role, error_text
+from miniredis.sentinel.instances import MAX_OFFSET, Address, Channel, FailoverStep, Instance, Role, error_text
 from miniredis.sentinel.state import Sentinel, address_text, ignore
 from miniredis.sentinel.timing import RECONNECT_SILENT_MS
 
@@ -356,7 +356,11 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     instance.has_lost_stream = information.has_lost_stream()
     instance.was_in_step = follows and information.was_in_step()
     instance.has_restarted &= not instance.was_in_step
-    _take_unsaved_writes(instance, information, is_copy=is_copy)
+    if instance is watched:
+        _take_logged_writes(instance, information)
+    instance.offsets = information.offsets()
+    if instance.was_in_step:
+        instance.reached = instance.offsets
     if instance is watched or is_copy or (follows and information.primary_link_up):
         watched.histories |= information.histories()
     if instance is not watched:
@@ -397,20 +401,14 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         failover.replica_reports(sentinel, primary, instance)
 
 
-def _take_unsaved_writes(instance: Instance, information: Information, *, is_copy: bool) -> None:
-    """Notice a replica that has come back from a crash with less data than it had.
-
-    A lower offset alone does not show that, since pings and hellos count in it too.  A Redis is not judged, because its
-    count of changes outlasts a full sync.  Nor is a member of a synchronous group, which fetches what it lacks.
-    """
-    offsets = information.offsets()
-    known = [offset for history, offset in offsets.items() if history in instance.unsaved_ids]
-    is_earlier = len(known) > 0 and max(known) < instance.unsaved_offset
-    instance.has_lost_writes = is_earlier and not is_copy and not information.sync.takes_part()
-    if is_copy and information.unsaved_changes > 0 and not information.is_saving:
-        instance.unsaved_ids, instance.unsaved_offset = set(offsets), information.own_offset
-    elif is_copy and is_earlier:
-        instance.unsaved_offset = 0  # it catches up, or its primary has lost these writes too
+def _take_logged_writes(primary: Instance, information: Information) -> None:
+    """If the count of writes has grown, one came after the offset of the last INFO, and after all earlier histories."""
+    history = information.sync.replication_id
+    if not information.has_log or information.role != Role.PRIMARY or history not in primary.offsets:
+        primary.logged_after = {}
+    elif information.changes > primary.changes:
+        primary.logged_after = dict.fromkeys(primary.histories, MAX_OFFSET) | {history: primary.offsets[history]}
+    primary.changes = information.changes
 
 
 def _take_replication(instance: Instance, information: Information, now_ms: int) -> None:

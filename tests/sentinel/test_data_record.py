@@ -639,14 +639,17 @@ async def test_a_manual_failover_works_before_the_primary_has_heard_of_the_new_r
     await replica.shows(4, role="master")
 
 
-async def start_with_an_old_snapshot(site, *, has_keys=True, copies=0):
-    """A sentinel that has seen a replica with a write that its snapshot lacks; the primary, it, and other replicas."""
-    primary, old = await start_pair(site)
+async def start_with_an_old_snapshot(site, *, has_keys=True, copies=0, settings=LOG):
+    """A sentinel that has seen a write that a replica's snapshot lacks; the primary, it, and other replicas."""
+    primary = await site.start(**settings)
+    old = await site.start_replica(primary)
     others = [await site.start_replica(primary, **LOG) for _ in range(copies)]
     await primary.run("SET first 1" if has_keys else "PING", f"WAIT {copies + 1} 0")
     await old.run("SAVE")
+    sentinel = await site.start_sentinel(primary)
     await primary.run("SET k v", f"WAIT {copies + 1} 0")
-    return await site.start_sentinel(primary), primary, old, others
+    await site.sleep(11)
+    return sentinel, primary, old, others
 
 
 @pytest.mark.parametrize("has_keys", [False, True])
@@ -663,17 +666,38 @@ async def test_a_replica_that_has_lost_writes_in_a_crash_is_promoted_only_by_an_
     await site.until(lambda: "+switch-master" in sentinel.log())
 
 
-@pytest.mark.parametrize("has_saved", [False, True])
-async def test_a_snapshot_that_lacks_only_pings_and_hellos_is_promoted(site, has_saved):
-    primary, replica = await start_pair(site)
-    await primary.run("SET k v", "WAIT 1 0")
-    await replica.run("PING" if has_saved else "SAVE")
+@pytest.mark.parametrize("write", ["SET k v", "SET k v PX 14000", "PFADD h a", "PUBLISH news a"])
+async def test_a_snapshot_that_lacks_no_write_is_promoted(site, write):
+    primary = await site.start(**LOG)
+    replica = await site.start_replica(primary)
     await site.start_sentinel(primary)
-    await replica.run("SAVE" if has_saved else "PING")
+    await primary.run(write, "WAIT 1 0")
+    await replica.run("SAVE", "PFCOUNT h")
+    await site.sleep(12)
+    await primary.run("PUBLISH news b")
     await site.sleep(12)
     primary.kill()
     await restart(replica)
     await replica.shows(20, role="master")
+
+
+async def test_an_old_snapshot_is_promoted_if_the_primary_has_no_log(site):
+    _, primary, old, _ = await start_with_an_old_snapshot(site, settings={})
+    primary.kill()
+    await restart(old)
+    await old.shows(20, role="master")
+
+
+async def test_a_snapshot_of_an_earlier_history_is_not_promoted(site):
+    sentinel, primary, old, _ = await start_with_an_old_snapshot(site)
+    await restart(primary)
+    await site.sleep(11)
+    await primary.run("SET later 1", "WAIT 1 0")
+    await site.sleep(11)
+    primary.kill()
+    await restart(old)
+    await site.sleep(20)
+    await sentinel.repeat("SENTINEL CKQUORUM m", ".*older snapshot.*")
 
 
 async def test_an_old_snapshot_does_not_replace_a_full_copy_that_starts_later(site):
@@ -700,17 +724,19 @@ async def test_an_operator_promotes_an_old_snapshot_before_a_replica_without_dat
     await empty.repeat("GET first", "b'1'", within_s=60)
 
 
-async def test_an_old_snapshot_is_promoted_if_the_other_replica_is_older_still(site):
-    primary, old = await start_pair(site)
-    behind = await site.start_replica(primary)
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+async def test_an_old_snapshot_is_promoted_if_the_other_replica_is_older_still(site, files):
+    primary = await site.start(**LOG)
+    old, behind = await site.start_replica(primary), await site.start_replica(primary, **FILES[files][0])
     await primary.run("SET first 1", "WAIT 2 0")
     sentinel = await site.start_sentinel(primary)
     await behind.run("SAVE")
     behind.kill()
     await primary.run("SET second 2", "WAIT 1 0")
     await old.run("SAVE")
-    await primary.run("SET third 3", "WAIT 1 0")
-    await site.sleep(11)
+    for _ in range(2):
+        await site.sleep(11)
+        await primary.run("INCR third", "WAIT 1 0")
     primary.kill()
     old.kill()
     await old.boot()
