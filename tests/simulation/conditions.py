@@ -93,10 +93,18 @@ class Conditions:
     def longest_import_wait_s(self, since_s: float) -> float:
         """The longest wait of one key for room since then.  It waits twice if its old value is read in between."""
         began: dict[bytes, float] = {}
-        ends = [seen_s for seen_s, _ in self._seen[1:]] + [self._machine.world.now]
-        periods = [(seen, end_s) for seen, end_s in zip(self._seen, ends, strict=True) if seen[0] >= since_s]
-        waits = [end_s - began.setdefault(key, at_s) for (at_s, then), end_s in periods for key in then.waiting_imports]
+        periods = [period for period in self._periods() if period[1] >= since_s]
+        waits = [end_s - began.setdefault(key, at_s) for then, at_s, end_s in periods for key in then.waiting_imports]
         return max(waits, default=0.0)
+
+    def stream_wait_s(self, since_s: float) -> float:
+        """For how long since then the stream of its primary has waited for this replica's disk."""
+        periods = [(at_s, end_s) for then, at_s, end_s in self._periods() if then.gates & GATE_STREAM_WAITS]
+        return sum(max(end_s - max(at_s, since_s), 0.0) for at_s, end_s in periods)
+
+    def _periods(self) -> list[tuple[Condition, float, float]]:
+        ends = [seen_s for seen_s, _ in self._seen[1:]] + [self._machine.world.now]
+        return [(then, at_s, end_s) for (at_s, then), end_s in zip(self._seen, ends, strict=True)]
 
     def since(self, time_s: float) -> list[Condition]:
         found = []

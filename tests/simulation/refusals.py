@@ -123,9 +123,16 @@ def _source_was_replaced(case: Case) -> bool:
 
 @proves(rb"^IOERR")
 def _target_did_not_answer(case: Case) -> bool:
-    """A target at its limit lets writes wait in turn for checkpoints, and many clients may be before a key."""
+    """A target at its limit lets writes wait in turn for checkpoints, and many clients may be before a key.
+
+    In a synchronous group the reply then waits for replicas, whose streams wait for their own checkpoints.
+    """
     target, timeout_s = _target_of(case), int(case.request.argv[5]) / 1000
-    was_held = b"timeout reading" in case.error and target.conditions.longest_import_wait_s(case.since_s) >= timeout_s
+    waited_s = target.conditions.longest_import_wait_s(case.since_s)
+    if case.site.is_synchronous:
+        replicas = [each for each in case.site.mates_of(target) if each is not target]
+        waited_s += max((each.conditions.stream_wait_s(case.since_s) for each in replicas), default=0.0)
+    was_held = b"timeout reading" in case.error and waited_s >= timeout_s
     return was_held or any(case.site.shard_had(each, OUTAGES, case.since_s) for each in (case.machine, target))
 
 
