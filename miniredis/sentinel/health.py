@@ -288,13 +288,14 @@ def _why_no_takeover(primary: Instance) -> str:
     missing = [
         each
         for each in primary.replicas.values()
-        if each.is_down
+        if (each.is_down or (not each.sync.is_witness and (primary.is_down or not each.primary_link_up)))
         and any(f"{host}:{each.address.port}" in members for host in (each.address.host, each.address.ip))
     ]
     if not missing or len(missing) < primary.sync.needed:
         return ""
+    state = "is down" if missing[0].is_down else "may have lost writes"
     return (
-        f"The {_title(missing[0])} is down, and its min-sync-replicas group cannot lose the primary as well. If both "
+        f"The {_title(missing[0])} {state}, and its min-sync-replicas group cannot lose the primary as well. If both "
         "are gone for good, run SYNCGROUP FORCE on a replica"
     )
 
