@@ -18,6 +18,7 @@ from miniredis.data_folder.disk import Disk, InThread
 from miniredis.data_folder.log_lock import is_locked
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import ProblemKind
+from miniredis.formats.aof import HAS_DATA_FIELD
 from miniredis.formats.rdb_versions import FORMS, server_name
 from miniredis.keyspace.snapshot import FormWriter
 from miniredis.keyspace.snapshot_forms import CommandForm, Form, RdbForm, snapshot_version
@@ -93,7 +94,8 @@ class Snapshots:
 
     def aux(self, is_log_base: bool) -> list[tuple[bytes, bytes]]:
         """Aux fields that describe the origin of the file."""
-        replication = self.engine.role.replication if self._has_offset else None
+        replication = self.engine.role.replication
+        origin = replication.snapshot_origin() if replication is not None and not is_log_base else []
         return [
             (b"redis-ver", REDIS_VERSION.encode()),
             (b"redis-bits", b"64"),
@@ -102,7 +104,7 @@ class Snapshots:
             (b"aof-base", b"%d" % is_log_base),
             *([(LOG_STATE, self._log_state)] if self._log_state and not is_log_base else []),
             # The replication offset of the data, except in the base of a log, which is not all of the data.
-            *(replication.snapshot_origin() if replication is not None and not is_log_base else []),
+            *[field for field in origin if self._has_offset or field[0] == HAS_DATA_FIELD],
         ]
 
     def sync_every(self, is_log_base: bool) -> int:

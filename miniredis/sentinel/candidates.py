@@ -80,7 +80,8 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     good = [each for each, found in judged.items() if found is None]
     set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES]
     if good:
-        good += [each for each in set_back if all(other.likely_offset() < each.offset for other in good)]
+        best = min(good, key=_rank)
+        good += [each for each in set_back if best.likely_offset() < each.offset]
     elif is_forced and primary.is_down and holder_of_data(primary) is None:
         good = set_back or [each for each, found in judged.items() if found in WITHOUT_DATA]
     return min(good, key=_rank, default=None)

@@ -47,7 +47,9 @@ class Information:
         self.differs = False
 
     def has_lost_stream(self) -> bool:
-        """Whether a Redis or Valkey has no offset; it reports 1 then."""
+        """Whether it has no offset although it has no log.  Redis reports 1; the snapshot of a FLUSHALL has none."""
+        if self.origin is not None:
+            return not self.has_log and self.own_offset == 0
         is_cut_off = self.role == Role.REPLICA and not self.primary_link_up
         return is_cut_off and self.has_synced is None and self.offset == 1
 

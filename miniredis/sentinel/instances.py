@@ -285,7 +285,7 @@ class Instance:
         self.keys: int | None = None
         #: Whether it has restarted since it was last in step.
         self.has_restarted = False
-        #: Of a Redis: it has given up its offset, as when it deletes its keys for a full sync.
+        #: It has given up its offset, as when a Redis deletes its keys for a full sync.
         self.has_lost_stream = False
         #: Whether its link to the primary has been up since its start, so that its data has come from there.
         self.was_in_step = False
@@ -382,7 +382,8 @@ class Instance:
 
     def likely_offset(self) -> int:
         """Its offset; after a restart from a log, which loses that, the last one that was seen."""
-        return self.offset if self.offset > 1 else max(self.reached.values(), default=0)
+        history = self.primary.sync.replication_id if self.primary is not None else b""
+        return self.offset if self.offset > 1 else self.reached.get(history, 0)
 
     def has_other_history(self) -> bool:
         """Whether its offset counts other writes than those of the primary.

@@ -644,7 +644,7 @@ async def start_with_an_old_snapshot(site, *, has_keys=True, copies=0, settings=
     primary = await site.start(**settings)
     old = await site.start_replica(primary)
     others = [await site.start_replica(primary, **LOG) for _ in range(copies)]
-    await primary.run("SET first 1" if has_keys else "PING", f"WAIT {copies + 1} 0")
+    await primary.run("SET first 1" if has_keys else "PUBLISH news a", f"WAIT {copies + 1} 0")
     await old.run("SAVE")
     sentinel = await site.start_sentinel(primary)
     await primary.run("SET k v", f"WAIT {copies + 1} 0")
@@ -743,3 +743,49 @@ async def test_an_old_snapshot_is_promoted_if_the_other_replica_is_older_still(s
     await behind.boot()
     await behind.repeat("GET second", "b'2'", within_s=60)
     assert "no-good-slave" not in sentinel.log()
+
+
+async def test_an_old_snapshot_is_promoted_rather_than_an_older_one_beside_a_log(site):
+    primary = await site.start(**LOG)
+    old, behind = await site.start_replica(primary), await site.start_replica(primary)
+    logged = await site.start_replica(primary, **LOG)
+    await primary.run("SET first 1", "WAIT 3 0")
+    await site.start_sentinel(primary)
+    await behind.run("SAVE")
+    behind.kill()
+    await primary.run("SET second 2", "WAIT 2 0")
+    await old.run("SAVE")
+    for _ in range(2):
+        await site.sleep(11)
+        await primary.run("INCR third", "WAIT 2 0")
+    for each in (primary, old, logged):
+        each.kill()
+    for each in (old, logged, behind):
+        await each.boot()
+    await behind.repeat("GET second", "b'2'", within_s=60)
+
+
+@pytest.mark.parametrize("gets_keys", [False, True])
+async def test_the_snapshot_of_a_flush_counts_unless_the_primary_has_keys_again(site, gets_keys):
+    primary, replica = await start_pair(site, save="3600 1")
+    await primary.run("SET k v", "FLUSHALL", "SET k w" if gets_keys else "PING", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    primary.kill()
+    await restart(replica)
+    await site.until(lambda: replica.is_primary or "no-good-slave" in sentinel.log())
+    assert replica.is_primary != gets_keys
+
+
+@pytest.mark.parametrize("command", ["PING", "SAVE"])
+async def test_a_member_that_has_crashed_counts_as_missing_while_the_primary_is_down(site, command):
+    primary = await site.start(min_sync_replicas=1)
+    crashed, _ = [await site.start_replica(primary, min_sync_replicas=1) for _ in range(2)]
+    await primary.repeat("INFO replication", "(?s).*sync_survivable_failures:1.*", within_s=20)
+    sentinel = await site.start_sentinel(primary)
+    await sentinel.repeat("SENTINEL CKQUORUM m", "OK 1.*")
+    await crashed.run(command)
+    for each in (crashed, primary):
+        each.kill()
+    await crashed.boot()
+    await site.sleep(10)
+    await sentinel.repeat("SENTINEL CKQUORUM m", f".*NOGOODSLAVE.*{crashed.host}.*may have lost writes.*")
