@@ -37,6 +37,8 @@ class Condition(NamedTuple):
     node_id: str = ""
     #: The keys of another server's MIGRATE that wait for room on the disk.
     waiting_imports: tuple = ()
+    #: Whether its link to its present primary has been up.
+    has_synced: bool = False
 
 
 def _waiting_imports(checkpoints) -> tuple:
@@ -73,6 +75,7 @@ class Conditions:
                 bool(cluster and cluster.cluster and cluster.cluster.participant.manual.is_on()),
                 world.view.myself.id if world else "",
                 _waiting_imports(machine.service.persistence.persistence.checkpoints),
+                machine.service.replication.replication.primary_link.has_synced,
             )
         if now != self._seen[-1][1]:
             self._seen.append((machine.world.now, Condition(*now)))

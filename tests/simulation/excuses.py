@@ -273,6 +273,15 @@ def _query_met_slots_without_an_owner(case: Case) -> bool:
     return case.asks_shards() and had_gap and case.anywhere(*OUTAGES, Cause.RESHARD)
 
 
+@proves(rb"^CLUSTERDOWN The slots .* are down, but .* has keys in them")
+def _replica_had_old_keys_of_a_dead_shard(case: Case) -> bool:
+    """Before its first sync, a replica may have keys of slots that have left its shard.  They may be the last copy."""
+    [named] = [each for each in case.site.machines if b" %b:" % each.host.encode() in case.error]
+    was_outdated = any(each.is_replica and not each.has_synced for each in named.conditions.since(case.since_s))
+    others = [each for each in case.site.machines if each.shard != named.shard]
+    return case.asks_shards() and was_outdated and any(each.had(OUTAGES, case.since_s) for each in others)
+
+
 @proves(rb"^CLUSTERDOWN The cluster is down|cluster is down")
 def _cluster_was_down(case: Case) -> bool:
     return case.was(lambda each: each.is_cluster_down) and case.anywhere(*OUTAGES)
