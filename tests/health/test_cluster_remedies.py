@@ -601,3 +601,15 @@ async def test_an_order_during_an_automatic_election_gets_votes(site):
         await site.sleep(0.01)
     await replica.run("CLUSTER FAILOVER FORCE")
     await replica.shows(0.5, role="master")
+
+
+async def test_the_errors_of_fields_are_added_by_name_after_two_nodes_have_altered_an_index_at_once(site):
+    first, second = await site.start_cluster(0, 0)
+    await first.repeat(CREATE_INDEX)
+    for node, names in ((first, "uw"), (second, "wu")):  # each node has made its own change before that of the other
+        for name in names:
+            await node.run(f"_FT.CHANGE FT._ALTERIFNX i SCHEMA ADD {name} NUMERIC")
+    await second.run("HSET a u word")
+    report = await first.run("FT.INFO i")
+    fields = report[report.index(b"field statistics") + 1]
+    assert {each[3]: each[5][1] for each in fields} == {b"t": 0, b"u": 1, b"w": 0}

@@ -171,7 +171,9 @@ class Site:
 
     def definitions_differ(self) -> bool:
         found = [state_at(each.engine, DEFINITIONS) for each in self.machines if each.is_ready]
-        facts = {frozenset(fact for fact in state if fact[2][0][0] != b"FUNCTION") for state in found}
+        facts = {
+            frozenset(_with_fields_as_set(fact) for fact in state if fact[2][0][0] != b"FUNCTION") for state in found
+        }
         return len(facts) > 1 or len({_versions_of_indexes(each.engine) for each in self.machines if each.is_ready}) > 1
 
     def disagreed_since(self, since_s: float) -> bool:
@@ -430,6 +432,16 @@ class ClusterSite(Site):
             if len(self.owners_of(slot)) != 1:
                 return f"the slot {slot} has {len(self.owners_of(slot))} owners"
         return "" if len(views) == 1 else f"the nodes disagree: {views}"
+
+
+def _with_fields_as_set(fact: tuple) -> tuple:
+    """Two nodes that add fields at the same time have them in different orders, and name them in all requests."""
+    words, *later = fact[2]
+    if words[0] != b"FT.CREATE":
+        return fact
+    starts = [at - 1 for at, word in enumerate(words) if word == b"AS"]
+    fields = frozenset(words[start:end] for start, end in zip(starts, [*starts[1:], len(words)], strict=True))
+    return *fact[:2], words[: starts[0]], fields, *later
 
 
 def _versions_of_indexes(engine) -> frozenset:

@@ -48,9 +48,11 @@ def _joined(name: bytes, own: object, values: list[object]) -> object:
     if isinstance(own, MapReply):
         return _merged(own, [value for value in values if isinstance(value, MapReply)])
     if isinstance(own, list):
-        # The statistics of fields: all nodes list the same fields.
-        lists = [value for value in values if isinstance(value, list) and len(value) == len(own)]
-        return [_joined(name, part, list(parts)) for part, *parts in zip(own, *lists, strict=True)]
+        # The statistics of fields.  Nodes that have added fields at the same time list them in different orders.
+        parts: dict[bytes, list[object]] = {}
+        for part in [part for value in values if isinstance(value, list) for part in value]:
+            parts.setdefault(_attribute(part), []).append(part)
+        return [_joined(name, part, parts.get(_attribute(part), [])) for part in own]
     numbers = [float(value) for value in values if isinstance(value, (int, float))]
     if not numbers:
         return next((value for value in values if _text(value) not in (b"", b"N/A")), own)
@@ -60,6 +62,10 @@ def _joined(name: bytes, own: object, values: list[object]) -> object:
     else:
         total = max(numbers) if name in HIGHEST else sum(numbers)
     return int(total) if isinstance(own, int) else Double(format_score(total))
+
+
+def _attribute(statistics: object) -> bytes:
+    return _text(_by_name(statistics).get(b"attribute")) if isinstance(statistics, MapReply) else b""
 
 
 def _by_name(reply: MapReply) -> dict[bytes, object]:
