@@ -91,7 +91,7 @@ class Primary(SyncHost):
             replica.session.connection.gather_packets()
         self.replicas.append(replica)
         if not replica.wants_snapshot_only and not self.engine.role.is_replica:
-            self.history.note_data(has_data=True)
+            self.history.begin_serving()
 
     def synchronise(self, session: Session, replication_id: bytes, offset: int) -> None:
         """Handle PSYNC: continue from `offset` if possible, otherwise start a full synchronisation.

@@ -352,12 +352,12 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         instance.is_new = False
     instance.has_missed_keys &= not information.primary_link_up
     follows = watched.address.is_at(information.primary_host, information.primary_port)
+    if instance is watched:
+        _take_logged_writes(instance, information)
     is_copy, instance.keys = follows and information.has_synced is True, information.keys
     instance.has_lost_stream = information.has_lost_stream()
     instance.was_in_step = follows and information.was_in_step()
     instance.has_restarted &= not instance.was_in_step
-    if instance is watched:
-        _take_logged_writes(instance, information)
     instance.offsets = information.offsets()
     if instance.was_in_step:
         instance.reached = instance.offsets
@@ -402,11 +402,14 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
 
 
 def _take_logged_writes(primary: Instance, information: Information) -> None:
-    """If the count of writes has grown, one came after the offset of the last INFO, and after all earlier histories."""
+    """Note that a write has come after the offset of the last INFO, and after all earlier histories.
+
+    A snapshot resets the count of writes, so more keys count too.  Fewer keys may have expired.
+    """
     history = information.sync.replication_id
     if not information.has_log or information.role != Role.PRIMARY or history not in primary.offsets:
         primary.logged_after = {}
-    elif information.changes > primary.changes:
+    elif information.changes > primary.changes or information.keys > (primary.keys or 0):
         primary.logged_after = dict.fromkeys(primary.histories, MAX_OFFSET) | {history: primary.offsets[history]}
     primary.changes = information.changes
 

@@ -789,3 +789,30 @@ async def test_a_member_that_has_crashed_counts_as_missing_while_the_primary_is_
     await crashed.boot()
     await site.sleep(10)
     await sentinel.repeat("SENTINEL CKQUORUM m", f".*NOGOODSLAVE.*{crashed.host}.*may have lost writes.*")
+
+
+async def test_a_primary_that_has_restarted_before_its_first_replica_gets_an_origin(site):
+    primary = await site.start(**LOG)
+    await primary.run("SET k v")
+    await restart(primary, repl_diskless_sync_delay=100)
+    other, stranger = await start_pair(site)
+    await other.run("SET other 1", "WAIT 1 0")
+    await stranger.run(f"REPLICAOF {primary.host} 6379")
+    await primary.shows(connected_slaves=1)
+    sentinel = await site.start_sentinel(primary)
+    primary.kill()
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+
+
+async def test_new_keys_show_writes_although_a_snapshot_has_reset_their_count(site):
+    primary = await site.start(**LOG)
+    old = await site.start_replica(primary)
+    await primary.run("SET first 1", "WAIT 1 0")
+    await old.run("SAVE")
+    sentinel = await site.start_sentinel(primary)
+    await primary.run("SET k v", "SAVE")
+    await site.sleep(11)
+    primary.kill()
+    await restart(old)
+    await site.sleep(20)
+    await sentinel.repeat("SENTINEL CKQUORUM m", ".*older snapshot.*")
