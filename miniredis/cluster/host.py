@@ -70,7 +70,7 @@ class EngineEnvironment(Environment):
             for key in database.table.keys_with_prefix(b""):
                 index.add(key)
         self.view: ClusterView | None = None
-        self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
+        self.routing = Routing(engine.clients, engine.admission, engine.delivery, engine.held_keys, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
         #: When this replica was last in step with any primary; -1: not since it became a replica.

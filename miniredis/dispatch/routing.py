@@ -19,6 +19,7 @@ from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS, GATE_SYNC
+from miniredis.dispatch.postponing.held_keys import HeldKeys
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.slots import COMING, COPYING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot
@@ -52,10 +53,13 @@ def cluster_down() -> ReplyError:
 class Routing(Rule):
     """The slot check of one node."""
 
-    def __init__(self, clients: ClientTable, admission: Admission, delivery: Delivery, directory: Directory) -> None:
+    def __init__(
+        self, clients: ClientTable, admission: Admission, delivery: Delivery, held_keys: HeldKeys, directory: Directory
+    ) -> None:
         self._clients = clients
         self._admission = admission
         self._delivery = delivery
+        self._held_keys = held_keys
         self.directory = directory
         self.states = bytearray([UNSERVED]) * SLOTS
         #: Whether this node considers the cluster able to serve requests.
@@ -159,7 +163,7 @@ class Routing(Rule):
         if moving:
             if command.footprint.migrates or session.is_in_module_call:
                 return
-            missing = _count_missing(session, command, argv, keys)
+            missing = _count_missing(session, command, argv, keys, self._held_keys)
             if state == LEAVING and missing:
                 if missing < len(keys):
                     raise try_again()
@@ -178,10 +182,10 @@ class Routing(Rule):
         raise ReplyError(b"MOVED %d %s" % (slot, self.directory.owner(slot, session)))
 
 
-def _count_missing(session: Session, command: Command, argv: list[bytes], keys: list[bytes]) -> int:
+def _count_missing(session: Session, command: Command, argv: list[bytes], keys: list[bytes], held: HeldKeys) -> int:
     """How many keys of a migrating slot are not here, each in the database that is selected when its command runs."""
     if len(session.context.keyspace.databases) == 1:
-        return _absent(session.context.db, keys)
+        return _absent(session.context.db, keys, held)
     if command.full_name == b"exec":
         calls = calls_of(session, command, argv)
     else:
@@ -190,11 +194,12 @@ def _count_missing(session: Session, command: Command, argv: list[bytes], keys: 
         databases = call.command.footprint.databases
         if databases is not None and databases(call.argv) and call.named_keys():
             raise try_again()  # the destination may be on the other node
-    return sum([_absent(call.db, call.named_keys()) for call in calls])
+    return sum([_absent(call.db, call.named_keys(), held) for call in calls])
 
 
-def _absent(db: Database, keys: list[bytes]) -> int:
-    return sum([1 for key in keys if not db.exists(key)])
+def _absent(db: Database, keys: list[bytes], held: HeldKeys) -> int:
+    """A key that has expired in transit is still ours: its old value would replace a write at the target."""
+    return sum([1 for key in keys if not db.exists(key) and not held.is_in_transit(db.index, key)])
 
 
 def refusal_in_script(refusal: ReplyError) -> ReplyError:

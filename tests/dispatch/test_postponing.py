@@ -62,7 +62,7 @@ def test_asking_is_spent_when_the_command_runs(obstacle):
             return b"127.0.0.1:1"
 
     engine = obstacle.engine
-    routing = Routing(engine.clients, engine.admission, engine.delivery, Elsewhere())
+    routing = Routing(engine.clients, engine.admission, engine.delivery, engine.held_keys, Elsewhere())
     routing.learn(bytearray([COMING]) * SLOTS, is_up=True)
     engine.admission.rules[GATE_CLUSTER] = engine.admission.slot_rule = routing
     engine.admission.gates |= GATE_CLUSTER

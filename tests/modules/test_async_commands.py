@@ -284,7 +284,7 @@ def test_a_timer_that_is_async_is_reported():
 def test_asking_covers_the_steps_after_a_wait():
     server, client = serving_code(twice=twice)
     engine = server.engine
-    routing = Routing(engine.clients, engine.admission, engine.delivery, Directory())
+    routing = Routing(engine.clients, engine.admission, engine.delivery, engine.held_keys, Directory())
     routing.learn(bytearray([COMING]) * SLOTS, is_up=True)
     engine.admission.rules[GATE_CLUSTER] = engine.admission.slot_rule = routing
     engine.admission.gates |= GATE_CLUSTER

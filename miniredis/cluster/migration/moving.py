@@ -486,6 +486,7 @@ class Move:
         """Delete the keys like a client's DEL, with effects for the log and the replicas."""
         engine = self.engine
         engine.begin_turn()
+        engine.held_keys.note_arrival(self.db_index, keys)
         routing = engine.admission.slot_rule
         if isinstance(routing, Routing):
             waiters = {each for key in keys for each in engine.clients.waiting.at(self.db_index, key) or ()}

@@ -28,6 +28,7 @@ class HeldKeys(Rule):
         self._admission = admission
         self._blocked = blocked
         self._keys: dict[tuple[int, bytes], int] = {}  # (database, key) -> number of locks
+        self._arrived: set[tuple[int, bytes]] = set()
         self._queue = WaitQueue()
         self._calls: list[Callable[[], None]] = []
         admission.rules[GATE_HELD_KEYS] = self
@@ -37,6 +38,14 @@ class HeldKeys(Rule):
             place = (db_index, key)
             self._keys[place] = self._keys.get(place, 0) + 1
         self._admission.gates |= GATE_HELD_KEYS
+
+    def note_arrival(self, db_index: int, keys: list[bytes]) -> None:
+        """The other server has stored these locked keys."""
+        self._arrived.update([(db_index, key) for key in keys])
+
+    def is_in_transit(self, db_index: int, key: bytes) -> bool:
+        """Whether the other server may still receive the key, even if it has expired here."""
+        return (db_index, key) in self._keys and (db_index, key) not in self._arrived
 
     def when_free(self, call: Callable[[], None]) -> None:
         """Run `call` as soon as no key is locked.  No further MIGRATE begins before that."""
@@ -49,6 +58,7 @@ class HeldKeys(Rule):
         """Unlock keys."""
         for key in keys:
             place = (db_index, key)
+            self._arrived.discard(place)
             left = self._keys[place] - 1
             if left:
                 self._keys[place] = left
