@@ -342,9 +342,11 @@ class Instance:
     def lacks_data(self) -> bool:
         """Whether this replica has never had the data of its primary; it may have that of another server.
 
-        Another origin alone proves nothing: the primary may have restarted empty, and this may be the only copy.
+        Another origin alone proves nothing: the primary may have restarted empty, and this may be the only copy.  It
+        does if the sentinel has seen this replica with the right data before.
         """
-        is_stranger = self.is_new or not self.follows_primary()
+        is_swapped = self.primary is not None and self.name in self.primary.holders and not self.was_in_step
+        is_stranger = self.is_new or is_swapped or not self.follows_primary()
         return self.reports_no_data or (is_stranger and self.has_other_origin(is_sure=True))
 
     def may_lack_keys(self) -> bool:

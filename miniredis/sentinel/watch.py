@@ -373,7 +373,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     # A restart makes the replica forget that it has strayed, so the sentinel remembers it.
     instance.has_strayed = information.has_strayed or (instance.has_strayed and not is_holder)
     instance.origin = information.origin
-    # Files without a record may be a copy of the primary's, or those of any other server.
+    # Files without a record, or the data of a former primary, may be a copy of the primary's or anything else.
     is_stranger = instance.is_new and information.is_data_guessed and information.keys != watched.keys
     instance.reports_no_data = information.lacks_data or is_stranger
     instance.is_over_limit, instance.differs = information.is_over_limit, information.differs

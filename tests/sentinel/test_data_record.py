@@ -816,3 +816,37 @@ async def test_new_keys_show_writes_although_a_snapshot_has_reset_their_count(si
     await restart(old)
     await site.sleep(20)
     await sentinel.repeat("SENTINEL CKQUORUM m", ".*older snapshot.*")
+
+
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+@pytest.mark.parametrize("way", ["command", "command and restart", "file"])
+@pytest.mark.parametrize("is_changed", [True, False])
+async def test_a_server_that_returns_from_other_use_counts_only_with_the_keys(site, files, way, is_changed):
+    settings, command = FILES[files]
+    primary, reused = await start_pair(site, **settings)
+    await primary.run("MSET a 1 b 2", "WAIT 1 0", "CONFIG SET repl-diskless-sync-delay 100")
+    if way == "file":
+        await restart(reused, command, replicaof=None)
+    else:
+        await reused.run("REPLICAOF NO ONE")
+    await reused.run(*(["FLUSHALL", "SET test v"] if is_changed else ["SET a 1"]))
+    if way != "file":
+        await reused.run(f"REPLICAOF {primary.host} 6379")
+    if way != "command":
+        await restart(reused, command, replicaof=f"{primary.host} 6379")
+    await site.sleep(2)
+    sentinel = await site.start_sentinel(primary)
+    primary.kill()
+    await site.until(lambda: "no-good-slave" in sentinel.log() or reused.is_primary)
+    assert reused.is_primary != is_changed
+
+
+async def test_a_replica_that_restarts_with_the_files_of_another_group_is_not_promoted(site):
+    primary, replica = await start_pair(site, **LOG)
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    primary.kill()
+    replica.service.replication.replication.history.origin = b"other"
+    await restart(replica)
+    await site.until(lambda: "no-good-slave" in sentinel.log() or replica.is_primary)
+    assert not replica.is_primary
