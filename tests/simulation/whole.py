@@ -10,6 +10,7 @@ from twisted.logger import globalLogBeginner
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.health import NO_FAILOVER
 from miniredis.data_folder.names import INDEX_SUFFIXES
+from miniredis.datatypes.discarded import DISCARDED
 from miniredis.engine_commands.config_commands import NOT_REWRITTEN
 from miniredis.persistence.history.keeper import NO_HISTORY
 from miniredis.persistence.index_files import INDEX_FILE
@@ -118,6 +119,10 @@ async def _story(site, actions) -> None:
             site.old_folders = OldFolders(site, {place: on_disk[place] for place in on_disk if place not in gone})
     for connection in list(site.connections.values()):
         connection.close()
+    pending = DISCARDED.pending + 1
+    while 0 < DISCARDED.pending < pending:  # with small thresholds, hundreds of deleted tables take many seconds
+        pending = DISCARDED.pending
+        await world.sleep(1)
     for machine in site.machines:
         await site.demand(lambda each=machine: "" if site.sentinels else unrest(each), 10)  # sentinels subscribe
         machine.count_figures()
