@@ -15,6 +15,8 @@ COMMANDS = {
     "append": ("write string", ["W"]),
     "getdel": ("write string", ["RW"]),
     "copy": ("write keyspace", ["R", "W"]),
+    "del": ("write keyspace", ["W", "W"]),
+    "exists": ("read keyspace", ["", ""]),
     "publish": ("pubsub", []),
     "psubscribe": ("pubsub", []),
     "select": ("connection", []),
@@ -72,7 +74,8 @@ class Selector:
         rules = ["resetchannels"]
         if chance.random() < 0.6:
             self.commands, self.keys[f"{stem}x*"] = {*COMMANDS}, "RW"
-            rules += ["+@all", f"~{stem}x*"]
+            access = self.keys[f"{stem}z"] = chance.choice(["R", "W"])
+            rules += ["+@all", f"~{stem}x*", f"%{access}~{stem}z"]
         return rules + [rule for _ in range(4) for rule in self.change(chance, stem)]
 
     def allows_channel(self, name: str, is_pattern: bool) -> bool:
