@@ -571,7 +571,7 @@ class AofFiles:
         if earlier or self.manifest.history or self._strays():
             self.disk.sync_folder(self.folder())
 
-    def delete_strays(self, only_segments: bool = False) -> list[str]:
+    def delete_strays(self, only_unfinished: bool = False) -> list[str]:
         """Delete files that an interrupted rewrite left behind, and return their names."""
         strays = self._strays()
         segments = (names.SEGMENT, names.SWAPS)
@@ -583,11 +583,12 @@ class AofFiles:
         is_rewrite = is_rewrite and not any(name.endswith(names.INCREMENT) for name in strays)
         is_interrupted = (is_rewrite or not has_data) and not self.may_lack_lines()
         found = [name for name in strays if is_interrupted or _is_temporary(name) or self._is_empty(name)]
-        if only_segments:
+        if only_unfinished:
             # After a failed commit, the manifest on disk may be the one that was written last.
             written = {os.fsdecode(entry.name) for entry in self._written[1].files()} if self._written else set()
             found = [name for name in found if name.removesuffix(names.KEY_LIST) not in written]
             found = [name for name in found if name.removesuffix(names.KEY_LIST).endswith(names.SEGMENT)]
+            found += [name for name in strays if name.startswith(names.NEW_BASE)]
         for name in found:
             with suppress(OSError):
                 self.disk.unlink(os.path.join(self.folder(), name))

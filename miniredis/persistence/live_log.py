@@ -159,8 +159,8 @@ class LiveLog:
         """Begin a log that still needs its base.  Raises Refused."""
         try:
             self.adopt_folder(links)
-            if not links:  # a start without the log has left the segments of an interrupted checkpoint
-                self.files.delete_strays(only_segments=True)
+            if not links:  # a start without the log has left the files of an interrupted checkpoint or rewrite
+                self.files.delete_strays(only_unfinished=True)
             if not self._was_on and (strays := self.files.unread_strays()):
                 self.warn_of_strays(strays, self.files.folder())
             self.files.begin_folder()

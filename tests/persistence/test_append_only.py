@@ -567,6 +567,14 @@ def with_history(manifest: Path, name: bytes) -> None:
     manifest.write_bytes(found.format(True))
 
 
+def test_an_unfinished_base_is_removed_when_the_log_is_turned_on(start: Start, folder: Path) -> None:
+    folder.mkdir()
+    left = folder / "temp-rewriteaof-bg-123.aof"
+    left.write_bytes(b"x")
+    assert start(appendonly="no").client().run("CONFIG SET appendonly yes") == b"+OK\r\n"
+    assert not left.exists()
+
+
 def test_files_of_an_interrupted_rewrite_are_removed(start: Start, folder: Path) -> None:
     start(appendonly="yes")
     strays = (
