@@ -104,6 +104,10 @@ class Replication:
         """The data of the next primary may replace ours, even in a min-sync-replicas group."""
         raise NotImplementedError
 
+    def note_flush(self) -> None:
+        """A command has emptied one or all databases."""
+        raise NotImplementedError
+
     def left_shard(self) -> tuple[bytes, bytes]:
         """If this node has the data of another shard than its own: the IDs of that shard and its primary, or empty."""
         raise NotImplementedError

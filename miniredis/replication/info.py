@@ -36,9 +36,7 @@ def replication_fields(replication: ServerReplication) -> Fields:
             ("replicas_repl_buffer_peak", 0),
         ]
     # In every role, since a replica of a sentinel's primary may have restarted as a primary.
-    is_guessed = (
-        history.is_guessed or (history.has_own_writes and engine.role.is_replica)
-    ) and replication.group is None
+    is_guessed = history.is_guessed and replication.group is None
     fields.append(("replica_has_data", 0 if replication.lacks_data() else -1 if is_guessed else 1))
     fields.append(("replica_has_synced", int(engine.role.is_replica and replication.primary_link.has_synced)))
     fields.append(("replica_has_strayed", int(engine.role.is_replica and replication.primary_link.has_strayed)))

@@ -145,6 +145,7 @@ class Primary(SyncHost):
             )
             return False
         self.engine.stats.counters.partial_syncs += 1
+        history.share_flush()
         self._enlist(replica)
         replica.state = ReplicaState.ONLINE
         replica.offset = offset

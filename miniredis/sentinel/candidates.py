@@ -22,9 +22,9 @@ class Objection(StrEnum):
     UNKNOWN = "It has not answered INFO lately"
     PRIORITY = "It has priority 0, by replica-priority or because its replication has stopped"
     OUTDATED = "It has lost its primary too long ago"
-    NO_DATA = "It has never had the data"
+    NO_DATA = "It has never had the data, or has other data now"
     NO_KEYS = "It has no keys and has not been in step, while another server may have keys"
-    LOST_WRITES = "It has restarted from an older snapshot, and lacks writes that the primary has logged"
+    LOST_WRITES = "It has come back with an older snapshot or log, and lacks writes that the primary has logged"
 
 
 #: Such a replica would delete data that the other servers have.

@@ -288,7 +288,10 @@ def _why_no_takeover(primary: Instance) -> str:
     missing = [
         each
         for each in primary.replicas.values()
-        if (each.is_down or (not each.sync.is_witness and (primary.is_down or not each.primary_link_up)))
+        if (
+            each.is_down
+            or (not each.sync.is_witness_of(primary.sync) and (primary.is_down or not each.primary_link_up))
+        )
         and any(f"{host}:{each.address.port}" in members for host in (each.address.host, each.address.ip))
     ]
     if not missing or len(missing) < primary.sync.needed:

@@ -148,6 +148,8 @@ def _read_sync(facts: SyncFacts, name: bytes, value: bytes) -> None:
         facts.is_leading = value == b"primary"
     elif name == b"sync_witness":
         facts.is_witness = value == b"1"
+    elif name == b"sync_group":
+        facts.group = value[:40]
     elif name == b"sync_members":
         facts.members = frozenset(value.decode("latin-1").split(",")) - {""}
     elif name == b"master_replid":

@@ -182,11 +182,16 @@ class SyncFacts:
     is_member: bool = False
     is_leading: bool = False
     is_witness: bool = True
+    #: The name of its group; empty if it has none, or is of release 0.8.
+    group: bytes = b""
     members: frozenset[str] = frozenset()
     replication_id: bytes = b""
 
     def takes_part(self) -> bool:
         return self.needed > 0 and self.is_member
+
+    def is_witness_of(self, primary: SyncFacts) -> bool:
+        return self.is_witness and (self.group == primary.group or b"" in (self.group, primary.group))
 
 
 @dataclass
@@ -291,6 +296,8 @@ class Instance:
         self.was_in_step = False
         #: Whether the primary had keys at its last INFO, but did not list this replica as online.
         self.has_missed_keys = False
+        #: Whether this primary has ever listed it as online.
+        self.was_online = False
         #: As `Information.offsets`: at its last INFO, and at the last one at which it was in step.
         self.offsets: dict[bytes, int] = {}
         self.reached: dict[bytes, int] = {}
@@ -368,14 +375,17 @@ class Instance:
         return self.has_missed_keys or (has_left and primary.keys != 0)
 
     def has_lost_writes(self) -> bool:
-        """Whether this replica has come back from a crash with a snapshot that lacks writes in the primary's log.
+        """Whether this replica has come back with files that lack writes in the primary's log.
 
-        A lower offset alone does not show that, since pings and hellos count in it too.  A primary without a log may
-        come back with less still.  A member of a synchronous group fetches what it lacks.
+        One that has never been in step with this primary, as its predecessor, lacks them all.  For the others, a lower
+        offset alone does not show it, since pings and hellos count in that too.  A primary without a log may come back
+        with less still.  A member of a synchronous group fetches what it lacks.
         """
-        if self.primary is None or self.was_in_step or not self.reached or self.sync.takes_part():
+        if self.primary is None or self.was_in_step or self.sync.takes_part():
             return False
         logged_after = self.primary.logged_after
+        if not self.reached:
+            return len(logged_after) > 0 and not self.was_online
         known = [(history, offset) for history, offset in self.offsets.items() if history in logged_after]
         return len(known) > 0 and all(
             offset <= logged_after[history] and offset < self.reached.get(history, MAX_OFFSET)

@@ -286,6 +286,7 @@ class Sentinel:
         primary.is_forced = primary.is_coordinated = False
         primary.promoted = primary.fence = None
         primary.sync = SyncFacts()
+        primary.offsets, primary.logged_after = {}, {}
         primary.run_id = b""
         primary.info = b""
         primary.info_ms = 0

@@ -346,6 +346,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         for replica in instance.replicas.values():
             is_online = any(replica.address.is_at(host, port) for host, port in online)
             replica.has_missed_keys = information.keys > 0 and not is_online
+            replica.was_online |= is_online
     watched = instance.primary or instance
     shares_history = information.sync.replication_id == watched.sync.replication_id
     if information.primary_link_up or shares_history:
@@ -373,7 +374,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     # A restart makes the replica forget that it has strayed, so the sentinel remembers it.
     instance.has_strayed = information.has_strayed or (instance.has_strayed and not is_holder)
     instance.origin = information.origin
-    # Files without a record, or the data of a former primary, may be a copy of the primary's or anything else.
+    # Files without a record may be a copy of the primary's, or those of any other server.
     is_stranger = instance.is_new and information.is_data_guessed and information.keys != watched.keys
     instance.reports_no_data = information.lacks_data or is_stranger
     instance.is_over_limit, instance.differs = information.is_over_limit, information.differs

@@ -1,5 +1,7 @@
 """A failover chooses a server by its record of having had the data, whatever its role and its number of keys."""
 
+import shutil
+
 import pytest
 
 from health.mistakes import lists, start_pair
@@ -820,8 +822,8 @@ async def test_new_keys_show_writes_although_a_snapshot_has_reset_their_count(si
 
 @pytest.mark.parametrize("files", ["snapshot", "log"])
 @pytest.mark.parametrize("way", ["command", "command and restart", "file"])
-@pytest.mark.parametrize("is_changed", [True, False])
-async def test_a_server_that_returns_from_other_use_counts_only_with_the_keys(site, files, way, is_changed):
+@pytest.mark.parametrize("flush", ["FLUSHALL", "FLUSHDB", None])
+async def test_a_server_that_returns_from_other_use_counts_unless_it_was_flushed(site, files, way, flush):
     settings, command = FILES[files]
     primary, reused = await start_pair(site, **settings)
     await primary.run("MSET a 1 b 2", "WAIT 1 0", "CONFIG SET repl-diskless-sync-delay 100")
@@ -829,7 +831,7 @@ async def test_a_server_that_returns_from_other_use_counts_only_with_the_keys(si
         await restart(reused, command, replicaof=None)
     else:
         await reused.run("REPLICAOF NO ONE")
-    await reused.run(*(["FLUSHALL", "SET test v"] if is_changed else ["SET a 1"]))
+    await reused.run(*([flush, "MSET test 1 other 2"] if flush else ["SET further 1"]))
     if way != "file":
         await reused.run(f"REPLICAOF {primary.host} 6379")
     if way != "command":
@@ -838,7 +840,7 @@ async def test_a_server_that_returns_from_other_use_counts_only_with_the_keys(si
     sentinel = await site.start_sentinel(primary)
     primary.kill()
     await site.until(lambda: "no-good-slave" in sentinel.log() or reused.is_primary)
-    assert reused.is_primary != is_changed
+    assert reused.is_primary == (flush is None)
 
 
 async def test_a_replica_that_restarts_with_the_files_of_another_group_is_not_promoted(site):
@@ -850,3 +852,71 @@ async def test_a_replica_that_restarts_with_the_files_of_another_group_is_not_pr
     await restart(replica)
     await site.until(lambda: "no-good-slave" in sentinel.log() or replica.is_primary)
     assert not replica.is_primary
+
+
+async def test_a_known_replica_that_was_detached_and_flushed_is_not_promoted(site):
+    primary, reused = await start_pair(site)
+    await primary.run("SET k v", "WAIT 1 0", "CONFIG SET repl-diskless-sync-delay 100")
+    sentinel = await site.start_sentinel(primary)
+    await reused.run("REPLICAOF NO ONE", "FLUSHALL", "SET test v")
+    await reused.shows(30, role="slave")
+    primary.kill()
+    await site.until(lambda: "no-good-slave" in sentinel.log() or reused.is_primary)
+    assert not reused.is_primary
+
+
+@pytest.mark.parametrize("is_connected", [True, False])
+async def test_a_flush_that_reaches_a_replica_keeps_the_origin(site, is_connected):
+    primary, replica = await start_pair(site)
+    origin = primary.figure("replica_data_origin")
+    await primary.run("MULTI", "PING" if is_connected else "CLIENT KILL TYPE replica", "FLUSHALL", "SET k v", "EXEC")
+    await replica.repeat("GET k", "b'v'")
+    assert [each.figure("replica_data_origin") for each in (primary, replica)] == [origin, origin]
+
+
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+@pytest.mark.parametrize("has_written", [True, False])
+async def test_a_former_primary_does_not_replace_the_logged_writes_of_its_successor(site, files, has_written):
+    settings, command = FILES[files]
+    old = await site.start(**settings)
+    new = await site.start_replica(old, repl_diskless_sync_delay=100, **LOG)
+    await old.run("SET first 1", "WAIT 1 0", command)
+    sentinel = await site.start_sentinel(old)
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log())
+    await site.sleep(2)
+    await new.run("CONFIG SET repl-backlog-size 16kb", "SET k " + "v" * 500_000 if has_written else "PING")
+    await site.sleep(11)
+    await old.boot()
+    await old.shows(20, role="slave")
+    new.kill()
+    await site.until(lambda: "no-good-slave" in sentinel.log() or old.is_primary)
+    assert old.is_primary != has_written
+
+
+async def test_files_from_outside_the_cluster_do_not_count_for_a_replica(site):
+    _, outsider = await start_pair(site)
+    primary, replica = await site.start_cluster(1)
+    await outsider.run("SAVE")
+    for each in (primary, replica):
+        each.kill()
+    (replica.folder / "dump.rdb").write_bytes((outsider.folder / "dump.rdb").read_bytes())
+    await replica.boot()
+    assert replica.figure("replica_has_data") == "0"
+
+
+async def test_a_member_with_the_state_of_another_group_counts_as_missing(site):
+    primary = await site.start(min_sync_replicas=1)
+    member, _ = [await site.start_replica(primary, min_sync_replicas=1) for _ in range(2)]
+    await primary.repeat("INFO replication", "(?s).*sync_survivable_failures:1.*", within_s=20)
+    sentinel = await site.start_sentinel(primary)
+    other, stranger = await start_pair(site, min_sync_replicas=1, **LOG)
+    await other.repeat("SET k v", "OK")
+    await stranger.stop()
+    for each in (member, primary):
+        each.kill()
+    shutil.copytree(stranger.folder, member.folder, dirs_exist_ok=True)
+    await member.boot(**LOG)
+    await site.sleep(10)
+    assert member.figure("sync_witness") == "1"
+    await sentinel.repeat("SENTINEL CKQUORUM m", f".*NOGOODSLAVE.*{member.host}.*may have lost writes.*")

@@ -562,6 +562,7 @@ class SyncGroup:
             ("sync_available", int(not problem)),
             ("sync_problem", problem or self.diagnosis.of_risks(self.commits)),
             ("sync_id", ledger.id if ledger.group else b""),
+            ("sync_group", b"%06x" % ledger.group if ledger.group else b""),
             ("sync_term", ledger.promised),
             ("sync_witness", int(ledger.position() is not None)),
             ("sync_members", b",".join(roster.addresses_of(roster.members)) if roster else b""),
