@@ -7,25 +7,18 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import Finding
 from miniredis.dispatch.roles import FailoverState, ReplicaState
 from miniredis.replication import problems as kinds
 from miniredis.replication.connection import LinkState
 from miniredis.replication.logins import LOGIN_FAILING, Peer, Purpose
+from miniredis.replication.primary import is_watched
 from miniredis.replication.replica import Replica
 from miniredis.replication.replication import LIMIT_SLACK_PART, TORN_CAUSE, ServerReplication
 
 #: A server answers the commands of a handshake at once, and a replica acknowledges once a second.
 HANDSHAKE_PATIENCE_MS: Final = 3000
 ACK_PATIENCE_MS: Final = 5000
-#: Sentinels subscribe to this channel on each server that they watch.
-SENTINEL_CHANNEL: Final = b"__sentinel__:hello"
-
-
-def is_watched(engine: Engine) -> bool:
-    """Whether a sentinel watches this server."""
-    return SENTINEL_CHANNEL in engine.pubsub.channels
 
 
 class ReplicationHealth:

@@ -31,6 +31,13 @@ NO_REPLICAS: Final = b"NOREPLICAS Not enough good replicas to write."
 PUMP_S: Final = 0.005
 #: Maximum number of bytes that such a replica gets at once.
 PIECE_BYTES: Final = 1 << 20
+#: Sentinels subscribe to this channel on each server that they watch.
+SENTINEL_CHANNEL: Final = b"__sentinel__:hello"
+
+
+def is_watched(engine: Engine) -> bool:
+    """Whether a sentinel watches this server."""
+    return SENTINEL_CHANNEL in engine.pubsub.channels
 
 
 class Primary(SyncHost):

@@ -24,7 +24,7 @@ class Objection(StrEnum):
     OUTDATED = "It has lost its primary too long ago"
     NO_DATA = "It has never had the data, or has other data now"
     NO_KEYS = "It has no keys and has not been in step, while another server may have keys"
-    LOST_WRITES = "It has come back with an older snapshot or log, and lacks writes that the primary has logged"
+    LOST_WRITES = "It has come back with an older snapshot or log, and lacks writes that the primary has stored"
 
 
 #: Such a replica would delete data that the other servers have.
@@ -75,13 +75,17 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
     promotion, and only while the primary is down and no other replica offers the data.  The same holds for one that has
     lost writes, unless the failover would choose a replica that is older still.
+
+    A copy that is in step comes before one of the same data from before the last failover, whatever their offsets.
     """
     judged = {each: objection(sentinel, primary, each, now_ms) for each in primary.replicas.values()}
     good = [each for each, found in judged.items() if found is None]
+    current = {each.origin for each in good if each.was_in_step and each.origin and not each.differs}
+    good = [each for each in good if not (each.has_missed_failover() and each.origin in current)]
     set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES]
     if good:
         best = min(good, key=_rank)
-        good += [each for each in set_back if best.likely_offset() < each.offset]
+        good += [each for each in set_back if each.reached and best.likely_offset() < each.offset]
     elif is_forced and primary.is_down and holder_of_data(primary) is None:
         good = set_back or [each for each, found in judged.items() if found in WITHOUT_DATA]
     return min(good, key=_rank, default=None)

@@ -26,8 +26,8 @@ class Information:
         #: The replication ID before the present one, and the offsets of the first write after it and of the last one.
         self.second_id = b""
         self.second_offset = self.own_offset = 0
-        #: The writes since its last snapshot, and whether it has an append-only file.
-        self.changes = 0
+        #: The writes since its last snapshot, the number of its snapshots, and whether it has an append-only file.
+        self.changes = self.saves = 0
         self.has_log = False
         self.sync = SyncFacts()
         # Of a replica.
@@ -103,6 +103,8 @@ def read_information(text: bytes) -> Information:
             found.own_offset = _number(value)
         elif name == b"rdb_changes_since_last_save":
             found.changes = _number(value)
+        elif name == b"rdb_saves":
+            found.saves = _number(value)
         elif name == b"aof_enabled":
             found.has_log = value == b"1"
         elif name == b"replica_announced":

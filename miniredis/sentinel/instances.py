@@ -298,12 +298,19 @@ class Instance:
         self.has_missed_keys = False
         #: Whether this primary has ever listed it as online.
         self.was_online = False
+        #: Whether it was known before the last failover.
+        self.is_inherited = False
+        #: Whether it has ever shown an origin.
+        self.had_origin = False
         #: As `Information.offsets`: at its last INFO, and at the last one at which it was in step.
         self.offsets: dict[bytes, int] = {}
         self.reached: dict[bytes, int] = {}
         #: Of a primary: its count of writes.  For its replication IDs: an offset after which its log has got one.
         self.changes: int = 0
         self.logged_after: dict[bytes, int] = {}
+        #: Of a primary: its count of snapshots; whether it was seen to get a write, and to have that in a file.
+        self.saves: int = 0
+        self.has_written = self.has_stored = False
         self.is_over_limit = self.differs = False
         self.primary_changed_ms: int = now_ms
         #: The server outside of the group from which this sentinel has last ordered it back, and when.
@@ -375,22 +382,26 @@ class Instance:
         return self.has_missed_keys or (has_left and primary.keys != 0)
 
     def has_lost_writes(self) -> bool:
-        """Whether this replica has come back with files that lack writes in the primary's log.
+        """Whether this replica has come back with files that lack writes in those of the primary.
 
         One that has never been in step with this primary, as its predecessor, lacks them all.  For the others, a lower
-        offset alone does not show it, since pings and hellos count in that too.  A primary without a log may come back
+        offset alone does not show it, since pings and hellos count in that too.  A primary without files may come back
         with less still.  A member of a synchronous group fetches what it lacks.
         """
         if self.primary is None or self.was_in_step or self.sync.takes_part():
             return False
-        logged_after = self.primary.logged_after
         if not self.reached:
-            return len(logged_after) > 0 and not self.was_online
+            return self.primary.has_stored and not self.was_online
+        logged_after = self.primary.logged_after
         known = [(history, offset) for history, offset in self.offsets.items() if history in logged_after]
         return len(known) > 0 and all(
             offset <= logged_after[history] and offset < self.reached.get(history, MAX_OFFSET)
             for history, offset in known
         )
+
+    def has_missed_failover(self) -> bool:
+        """Whether it has not followed the present primary yet, so that its offset counts writes to an earlier one."""
+        return self.is_inherited and not (self.reached or self.was_online)
 
     def likely_offset(self) -> int:
         """Its offset; after a restart from a log, which loses that, the last one that was seen."""

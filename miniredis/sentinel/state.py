@@ -287,6 +287,7 @@ class Sentinel:
         primary.promoted = primary.fence = None
         primary.sync = SyncFacts()
         primary.offsets, primary.logged_after = {}, {}
+        primary.has_written = primary.has_stored = False
         primary.run_id = b""
         primary.info = b""
         primary.info_ms = 0
@@ -304,7 +305,7 @@ class Sentinel:
         for place in places:
             replica = self.add_replica(primary, place, now_ms)
             if replica is not None:
-                replica.was_primary = place is before
+                replica.was_primary, replica.is_inherited = place is before, True
                 self.event("notice", "+slave", replica)
         self.save()
 

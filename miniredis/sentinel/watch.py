@@ -223,6 +223,8 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     for replica in instance.replicas.values():
         if not (replica.is_connected or replica.keys or replica.has_missed_keys):
             info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica will lack
+        if replica.has_missed_failover() and not instance.has_stored:
+            info_period_ms = min(info_period_ms, 1000)  # likewise the first stored write
     ping_period_ms = min(instance.settings.down_after_ms, timing["ping-period"])
     is_due = instance.kind != Role.SENTINEL and (not instance.info_ms or now_ms - instance.info_ms > info_period_ms)
     if is_due and not _is_waiting_for_information(instance, now_ms):
@@ -369,13 +371,16 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     is_holder = bool(information.histories() & watched.histories)
     if is_holder or information.origin in watched.origins - {b""}:
         watched.holders.add(address_text(instance.address.host, instance.address.port))
-    if instance is watched or (information.origin is not None and (shares_history or is_copy)):
+    # A primary with files without a record gets its origin only with its first replica.
+    is_named = not information.is_data_guessed
+    if (instance is watched and is_named) or (information.origin is not None and (shares_history or is_copy)):
         watched.origins.add(information.origin or b"")
     # A restart makes the replica forget that it has strayed, so the sentinel remembers it.
     instance.has_strayed = information.has_strayed or (instance.has_strayed and not is_holder)
     instance.origin = information.origin
     # Files without a record may be a copy of the primary's, or those of any other server.
-    is_stranger = instance.is_new and information.is_data_guessed and information.keys != watched.keys
+    is_stranger = (instance.is_new or instance.had_origin) and not is_named and information.keys != watched.keys
+    instance.had_origin |= bool(information.origin)
     instance.reports_no_data = information.lacks_data or is_stranger
     instance.is_over_limit, instance.differs = information.is_over_limit, information.differs
     if information.role == Role.REPLICA:
@@ -408,11 +413,17 @@ def _take_logged_writes(primary: Instance, information: Information) -> None:
     A snapshot resets the count of writes, so more keys count too.  Fewer keys may have expired.
     """
     history = information.sync.replication_id
-    if not information.has_log or information.role != Role.PRIMARY or history not in primary.offsets:
+    is_same = information.role == Role.PRIMARY and history in primary.offsets
+    has_grown = is_same and (information.changes > primary.changes or information.keys > (primary.keys or 0))
+    if not (information.has_log and is_same):
         primary.logged_after = {}
-    elif information.changes > primary.changes or information.keys > (primary.keys or 0):
+    elif has_grown:
         primary.logged_after = dict.fromkeys(primary.histories, MAX_OFFSET) | {history: primary.offsets[history]}
-    primary.changes = information.changes
+    if information.role != Role.PRIMARY or information.origin != primary.origin or information.lacks_data:
+        primary.has_written = primary.has_stored = False  # it may have restarted without its files
+    primary.has_written |= has_grown
+    primary.has_stored |= primary.has_written and (information.has_log or information.saves > primary.saves)
+    primary.changes, primary.saves = information.changes, information.saves
 
 
 def _take_replication(instance: Instance, information: Information, now_ms: int) -> None:

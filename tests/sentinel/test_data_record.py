@@ -886,7 +886,7 @@ async def test_a_former_primary_does_not_replace_the_logged_writes_of_its_succes
     await site.until(lambda: "+switch-master" in sentinel.log())
     await site.sleep(2)
     await new.run("CONFIG SET repl-backlog-size 16kb", "SET k " + "v" * 500_000 if has_written else "PING")
-    await site.sleep(11)
+    await site.sleep(1.5)
     await old.boot()
     await old.shows(20, role="slave")
     new.kill()
@@ -920,3 +920,80 @@ async def test_a_member_with_the_state_of_another_group_counts_as_missing(site):
     await site.sleep(10)
     assert member.figure("sync_witness") == "1"
     await sentinel.repeat("SENTINEL CKQUORUM m", f".*NOGOODSLAVE.*{member.host}.*may have lost writes.*")
+
+
+async def test_a_flush_that_the_sentinel_has_not_seen_leaves_its_primary_a_candidate(site):
+    first, second = await start_pair(site, **LOG)
+    await site.start_sentinel(first)
+    second.kill()
+    await site.sleep(0.2)
+    await first.run("FLUSHALL", "SET k v")
+    await site.sleep(0.3)
+    first.kill()
+    await second.boot()
+    await second.shows(20, role="master")
+    await site.sleep(3)
+    second.kill()
+    await first.boot()
+    await site.sleep(20)
+    await second.boot()
+    await second.repeat("GET k", "b'v'", within_s=20)
+
+
+@pytest.mark.parametrize("settings", [LOG, {}], ids=["log", "no files"])
+async def test_a_replica_of_the_successor_comes_before_the_former_primary(site, settings):
+    old = await site.start(replica_priority=1, **settings)
+    replicas = [await site.start_replica(old, **settings) for _ in range(2)]
+    sentinel = await site.start_sentinel(old)
+    for each in replicas:
+        await each.run("CONFIG SET masterauth wrong")
+    await old.run("CLIENT KILL TYPE replica", "SET ahead " + "v" * 50_000, "SAVE")
+    old.kill()
+    for each in replicas:
+        await each.run(["CONFIG", "SET", "masterauth", ""])
+    await site.until(lambda: "+switch-master" in sentinel.log())
+    other, new = sorted(replicas, key=lambda each: each.is_primary)
+    await site.sleep(2)
+    await new.run("SET k v", "WAIT 1 0")
+    await site.sleep(11)
+    new.kill()
+    await old.boot()
+    await site.until(lambda: sentinel.log().count("+switch-master") == 2, within_s=30)
+    assert other.is_primary
+
+
+@pytest.mark.parametrize("way", ["log and restart", "snapshot"])
+async def test_a_former_primary_does_not_replace_writes_that_its_successor_has_stored(site, way):
+    old = await site.start(**LOG)
+    new = await site.start_replica(old, **({} if way == "snapshot" else LOG))
+    sentinel = await site.start_sentinel(old, 1, "sentinel down-after-milliseconds m 3000")
+    await old.run("SET first 1", "WAIT 1 0")
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log())
+    await site.sleep(2)
+    await new.run("SET k v")
+    await site.sleep(11)
+    await (new.run("SAVE") if way == "snapshot" else restart(new, replicaof=None))
+    await site.sleep(2)
+    new.kill()
+    await old.boot()
+    await site.sleep(20)
+    await sentinel.repeat("SENTINEL CKQUORUM m", f".*{old.host}.*lacks writes.*")
+
+
+@pytest.mark.parametrize("has_record", [True, False])
+async def test_other_files_do_not_count_although_the_primary_once_had_no_origin(site, has_record):
+    stranger = (await start_pair(site))[0] if has_record else await site.start()
+    await stranger.run("MSET other 1 more 2", "SAVE")
+    primary = await site.start(**LOG)
+    await primary.run("SET k v")
+    await restart(primary)
+    sentinel = await site.start_sentinel(primary)
+    replica = await site.start_replica(primary)
+    await site.sleep(11)
+    for each in (replica, primary):
+        each.kill()
+    shutil.copy(stranger.folder / "dump.rdb", replica.folder)
+    await replica.boot()
+    await site.until(lambda: "no-good-slave" in sentinel.log() or replica.is_primary)
+    assert not replica.is_primary
