@@ -117,6 +117,7 @@ class Election:
         self.rank = 0
         self.obstacle = Obstacle.NONE
         self._yields_since_ms = 0
+        self._began_without_data = False
 
     def restart(self) -> None:
         """Cancel the current election; the next one may begin at once."""
@@ -156,11 +157,13 @@ class Election:
             return self._blocked_by(Obstacle.DATA_AGE)
         if world.promotion_refusal():  # the votes would be lost for the other replicas
             return self._blocked_by(Obstacle.UNFIT)
-        if not is_manual and world.lacks_data():
+        is_new = self.starts_ms == 0 or now_ms - self.starts_ms > timeout_ms * 2
+        # An operator accepts missing data only if it was missing at the order, and not if a full sync has begun since.
+        if world.lacks_data() and not (is_manual and (is_new or self._began_without_data)):
             return self._blocked_by(Obstacle.NO_DATA)
         if not is_manual and world.is_empty_since_start() and self._leaves_it_to_siblings(now_ms, timeout_ms):
             return self._blocked_by(Obstacle.NO_KEYS)
-        if self.starts_ms == 0 or now_ms - self.starts_ms > timeout_ms * 2:
+        if is_new:
             self._begin(now_ms, is_manual)
             return Action.ANNOUNCE
         if not self.was_asked and not is_manual:
@@ -189,6 +192,7 @@ class Election:
         delay_ms = self.delay_ms()
         self.was_asked = False
         self.voters = set()
+        self._began_without_data = self.view.world.lacks_data()
         self.rank = self._own_rank()
         self.starts_ms = now_ms + delay_ms + self.view.world.random.randrange(delay_ms + 1) + self.rank * 2 * delay_ms
         if is_manual:

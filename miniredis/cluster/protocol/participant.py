@@ -249,7 +249,8 @@ class Participant(Heartbeats):
 
     def start_manual_failover(self, is_forced: bool) -> None:
         """On a replica: CLUSTER FAILOVER and CLUSTER FAILOVER FORCE."""
-        if self.manual.may_start and self.election.was_asked and self.election.obstacle != Obstacle.EXPIRED:
+        is_hopeless = self.election.obstacle in (Obstacle.EXPIRED, Obstacle.NO_DATA)
+        if self.manual.may_start and self.election.was_asked and not is_hopeless:
             return  # a new election would lose the votes that are on their way, and Redis gives no others for a while
         self.manual.begin(is_forced)
         self.election.restart()

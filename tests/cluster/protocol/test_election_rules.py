@@ -114,6 +114,17 @@ def test_who_stands_for_election():
         assert [each == Action.ANNOUNCE for each in steps] == [by_itself, by_hand], changes
 
 
+def test_a_manual_election_is_not_won_while_a_full_sync_replaces_the_data():
+    for began_without_data, outcome in [(False, Action.NONE), (True, Action.TAKE_OVER)]:
+        scene = Scene("candidate", lacks_data=lambda lacks=began_without_data: lacks)
+        election = Election(scene)
+        assert [election.step(True), election.step(True)] == [Action.ANNOUNCE, Action.ASK]
+        scene.lacks_data, election.voters = lambda: True, {b"v", b"o"}
+        assert election.step(True) == outcome
+        election.restart()  # the operator sends FORCE now
+        assert election.step(True) == Action.ANNOUNCE
+
+
 def test_a_candidate_that_has_started_empty_waits_until_its_siblings_have_had_their_time():
     scene = Scene("candidate", is_empty_since_start=lambda: True)
     election, up, down = Election(scene), Stub(is_up=True), Stub(is_up=False)
