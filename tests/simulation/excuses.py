@@ -282,6 +282,22 @@ def _replica_had_old_keys_of_a_dead_shard(case: Case) -> bool:
     return case.asks_shards() and was_outdated and any(each.had(OUTAGES, case.since_s) for each in others)
 
 
+@proves(rb"^CLUSTERDOWN The slots .* are down, but .* has keys in them")
+def _deposed_primary_had_keys_on_their_way_to_a_dead_shard(case: Case) -> bool:
+    """Until it hears of a takeover, it is a primary without slots for its successor."""
+    [named] = [each for each in case.site.machines if b" %b:" % each.host.encode() in case.error]
+    was_moving = any(
+        not each.is_replica and LEAVING in (each.slots or ()) for each in named.conditions.since(case.since_s)
+    )
+    is_deposed = (
+        named is not case.machine
+        and named in case.site.mates_of(case.machine)
+        and case.was(lambda each: not each.is_replica)
+    )
+    others = [each for each in case.site.machines if each.shard != named.shard]
+    return case.asks_shards() and was_moving and is_deposed and any(each.had(OUTAGES, case.since_s) for each in others)
+
+
 @proves(rb"^CLUSTERDOWN The cluster is down|cluster is down")
 def _cluster_was_down(case: Case) -> bool:
     return case.was(lambda each: each.is_cluster_down) and case.anywhere(*OUTAGES)
