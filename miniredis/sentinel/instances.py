@@ -308,8 +308,7 @@ class Instance:
         #: Of a primary: its count of writes.  For its replication IDs: an offset after which its log has got one.
         self.changes: int = 0
         self.logged_after: dict[bytes, int] = {}
-        #: Of a primary: its count of snapshots; whether it was seen to get a write, and to have that in a file.
-        self.saves: int = 0
+        #: Of a primary: whether it was seen to get a write, and to keep files besides.
         self.has_written = self.has_stored = False
         self.is_over_limit = self.differs = False
         self.primary_changed_ms: int = now_ms

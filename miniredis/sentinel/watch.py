@@ -422,8 +422,9 @@ def _take_logged_writes(primary: Instance, information: Information) -> None:
     if information.role != Role.PRIMARY or information.origin != primary.origin or information.lacks_data:
         primary.has_written = primary.has_stored = False  # it may have restarted without its files
     primary.has_written |= has_grown
-    primary.has_stored |= primary.has_written and (information.has_log or information.saves > primary.saves)
-    primary.changes, primary.saves = information.changes, information.saves
+    # A server that makes snapshots also saves when it stops, which no sentinel sees.
+    primary.has_stored |= primary.has_written and (information.has_log or information.saves > 0)
+    primary.changes = information.changes
 
 
 def _take_replication(instance: Instance, information: Information, now_ms: int) -> None:

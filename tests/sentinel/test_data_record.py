@@ -962,20 +962,24 @@ async def test_a_replica_of_the_successor_comes_before_the_former_primary(site, 
     assert other.is_primary
 
 
-@pytest.mark.parametrize("way", ["log and restart", "snapshot"])
+@pytest.mark.parametrize("way", ["log and restart", "snapshot", "stop"])
 async def test_a_former_primary_does_not_replace_writes_that_its_successor_has_stored(site, way):
     old = await site.start(**LOG)
-    new = await site.start_replica(old, **({} if way == "snapshot" else LOG))
+    new = await site.start_replica(old, **{"snapshot": {}, "stop": {"save": "3600 1"}}.get(way, LOG))
     sentinel = await site.start_sentinel(old, 1, "sentinel down-after-milliseconds m 3000")
     await old.run("SET first 1", "WAIT 1 0")
+    await new.run("SAVE" if way == "stop" else "PING")
     old.kill()
     await site.until(lambda: "+switch-master" in sentinel.log())
     await site.sleep(2)
     await new.run("SET k v")
     await site.sleep(11)
-    await (new.run("SAVE") if way == "snapshot" else restart(new, replicaof=None))
-    await site.sleep(2)
-    new.kill()
+    if way == "stop":
+        await new.stop()
+    else:
+        await (new.run("SAVE") if way == "snapshot" else restart(new, replicaof=None))
+        await site.sleep(2)
+        new.kill()
     await old.boot()
     await site.sleep(20)
     await sentinel.repeat("SENTINEL CKQUORUM m", f".*{old.host}.*lacks writes.*")
