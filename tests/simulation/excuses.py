@@ -275,27 +275,17 @@ def _query_met_slots_without_an_owner(case: Case) -> bool:
 
 @proves(rb"^CLUSTERDOWN The slots .* are down, but .* has keys in them")
 def _replica_had_old_keys_of_a_dead_shard(case: Case) -> bool:
-    """Before its first sync, a replica may have keys of slots that have left its shard.  They may be the last copy."""
+    """Before its first sync, a replica may have keys of slots that have left its shard.  They may be the last copy.
+
+    A primary that was just deposed has those of a slot that it was moving to the dead shard.
+    """
     [named] = [each for each in case.site.machines if b" %b:" % each.host.encode() in case.error]
     was_outdated = any(each.is_replica and not each.has_synced for each in named.conditions.since(case.since_s))
+    states = named.conditions.since(case.since_s - 1)  # the bus may not have told its new role yet
+    was_deposed = any(not each.is_replica and LEAVING in (each.slots or ()) for each in states) and states[0].is_replica
     others = [each for each in case.site.machines if each.shard != named.shard]
-    return case.asks_shards() and was_outdated and any(each.had(OUTAGES, case.since_s) for each in others)
-
-
-@proves(rb"^CLUSTERDOWN The slots .* are down, but .* has keys in them")
-def _deposed_primary_had_keys_on_their_way_to_a_dead_shard(case: Case) -> bool:
-    """Until it hears of a takeover, it is a primary without slots for its successor."""
-    [named] = [each for each in case.site.machines if b" %b:" % each.host.encode() in case.error]
-    was_moving = any(
-        not each.is_replica and LEAVING in (each.slots or ()) for each in named.conditions.since(case.since_s)
-    )
-    is_deposed = (
-        named is not case.machine
-        and named in case.site.mates_of(case.machine)
-        and case.was(lambda each: not each.is_replica)
-    )
-    others = [each for each in case.site.machines if each.shard != named.shard]
-    return case.asks_shards() and was_moving and is_deposed and any(each.had(OUTAGES, case.since_s) for each in others)
+    had_outage = any(each.had(OUTAGES, case.since_s) for each in others)
+    return case.asks_shards() and (was_outdated or was_deposed) and had_outage
 
 
 @proves(rb"^CLUSTERDOWN The cluster is down|cluster is down")
