@@ -16,6 +16,8 @@ class Information:
         self.replicas: list[tuple[str, int]] = []
         #: The replicas that wait for a snapshot, or receive one.
         self.syncing: set[tuple[str, int]] = set()
+        #: Those that have acknowledged an offset.  One is listed as online already while it loads its snapshot.
+        self.acknowledging: list[tuple[str, int]] = []
         self.has_nameless_replica = False
         #: The record of replication/history.py; and whether that rests only on the keys of files without one.
         self.lacks_data = False
@@ -177,5 +179,7 @@ def _read_replica(found: Information, value: bytes) -> None:
         found.replicas.append((host.decode("latin-1"), number))
         if fields.get(b"state", b"online") != b"online":
             found.syncing.add(found.replicas[-1])
+        elif fields.get(b"offset") != b"0":
+            found.acknowledging.append(found.replicas[-1])
     elif number == 0 and fields.get(b"offset") == b"0":  # tools that copy the stream have no port, but acknowledge
         found.has_nameless_replica = True

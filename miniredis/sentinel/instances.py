@@ -296,10 +296,10 @@ class Instance:
         self.was_in_step = False
         #: Whether the primary had keys at its last INFO, but did not list this replica as online.
         self.has_missed_keys = False
-        #: Whether this primary has ever listed it as online.
+        #: Whether this primary has ever listed it as online, with an acknowledged offset.
         self.was_online = False
-        #: Whether it was known before the last failover.
-        self.is_inherited = False
+        #: Whether it was known before the last failover, and whether it lacked stored writes then already.
+        self.is_inherited = self.lacks_earlier_writes = False
         #: Whether it has ever shown an origin.
         self.had_origin = False
         #: As `Information.offsets`: at its last INFO, and at the last one at which it was in step.
@@ -390,7 +390,7 @@ class Instance:
         if self.primary is None or self.was_in_step or self.sync.takes_part():
             return False
         if not self.reached:
-            return self.primary.has_stored and not self.was_online
+            return (self.primary.has_stored or self.lacks_earlier_writes) and not self.was_online
         logged_after = self.primary.logged_after
         known = [(history, offset) for history, offset in self.offsets.items() if history in logged_after]
         return len(known) > 0 and all(

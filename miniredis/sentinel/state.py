@@ -300,12 +300,14 @@ class Sentinel:
         places = [each.address for each in primary.replicas.values() if not each.address.is_same(address)]
         if not before.is_same(address):
             places.append(before)
+        behind = [each.address for each in primary.replicas.values() if not each.reached and each.has_lost_writes()]
         self.reset(primary, now_ms, keep_sentinels=True)
         primary.address = address
         for place in places:
             replica = self.add_replica(primary, place, now_ms)
             if replica is not None:
                 replica.was_primary, replica.is_inherited = place is before, True
+                replica.lacks_earlier_writes = any(place is each for each in behind)
                 self.event("notice", "+slave", replica)
         self.save()
 

@@ -348,7 +348,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         for replica in instance.replicas.values():
             is_online = any(replica.address.is_at(host, port) for host, port in online)
             replica.has_missed_keys = information.keys > 0 and not is_online
-            replica.was_online |= is_online
+            replica.was_online |= any(replica.address.is_at(host, port) for host, port in information.acknowledging)
     watched = instance.primary or instance
     shares_history = information.sync.replication_id == watched.sync.replication_id
     if information.primary_link_up or shares_history:

@@ -1001,3 +1001,31 @@ async def test_other_files_do_not_count_although_the_primary_once_had_no_origin(
     await replica.boot()
     await site.until(lambda: "no-good-slave" in sentinel.log() or replica.is_primary)
     assert not replica.is_primary
+
+
+async def test_a_former_primary_still_lacks_stored_writes_after_a_further_failover(site):
+    old = await site.start(**LOG)
+    replicas = [await site.start_replica(old, **LOG) for _ in range(2)]
+    sentinel = await site.start_sentinel(old)
+    await old.run("SET first 1", "WAIT 2 0")
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log())
+    third, second = sorted(replicas, key=lambda each: each.is_primary)
+    await site.sleep(2)
+    await second.run("SET k v", "WAIT 1 0")
+    await site.sleep(2)
+    second.kill()
+    await site.until(lambda: sentinel.log().count("+switch-master") == 2, within_s=30)
+    await site.sleep(2)
+    third.kill()
+    await old.boot()
+    await site.sleep(20)
+    assert sentinel.log().count("+switch-master") == 2
+
+
+@pytest.mark.parametrize(
+    ("state", "offset", "counts"), [("online", 7, True), ("online", 0, False), ("send_bulk", 0, False)]
+)
+def test_a_listed_replica_has_the_data_only_when_it_has_acknowledged(state, offset, counts):
+    text = f"role:master\r\nslave0:ip=10.0.0.2,port=6379,state={state},offset={offset},lag=0\r\n"
+    assert bool(read_information(text.encode()).acknowledging) == counts
