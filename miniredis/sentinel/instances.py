@@ -300,7 +300,7 @@ class Instance:
         self.was_online = False
         #: Whether it was known before the last failover, and whether it lacked stored writes then already.
         self.is_inherited = self.lacks_earlier_writes = False
-        #: Whether it has ever shown an origin.
+        #: Whether it has shown an origin, and has not been in step without one since, as after a rollback to 0.8.
         self.had_origin = False
         #: As `Information.offsets`: at its last INFO, and at the last one at which it was in step.
         self.offsets: dict[bytes, int] = {}

@@ -380,7 +380,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     instance.origin = information.origin
     # Files without a record may be a copy of the primary's, or those of any other server.
     is_stranger = (instance.is_new or instance.had_origin) and not is_named and information.keys != watched.keys
-    instance.had_origin |= bool(information.origin)
+    instance.had_origin = bool(information.origin) or (instance.had_origin and not instance.was_in_step)
     instance.reports_no_data = information.lacks_data or is_stranger
     instance.is_over_limit, instance.differs = information.is_over_limit, information.differs
     if information.role == Role.REPLICA:

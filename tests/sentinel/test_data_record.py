@@ -1029,3 +1029,17 @@ async def test_a_former_primary_still_lacks_stored_writes_after_a_further_failov
 def test_a_listed_replica_has_the_data_only_when_it_has_acknowledged(state, offset, counts):
     text = f"role:master\r\nslave0:ip=10.0.0.2,port=6379,state={state},offset={offset},lag=0\r\n"
     assert bool(read_information(text.encode()).acknowledging) == counts
+
+
+async def test_a_replica_that_was_in_step_without_a_record_counts_with_such_files(site):
+    primary, replica = await start_pair(site)
+    await site.start_sentinel(primary)
+    history = replica.service.replication.replication.history
+    history.is_guessed = True  # as after a rollback to release 0.8, it shows no origin and saves no record
+    await site.sleep(11)
+    await primary.run("SET k v", "WAIT 1 0")
+    await replica.run("SAVE")
+    for each in (replica, primary):
+        each.kill()
+    await replica.boot()
+    await replica.shows(20, role="master")
