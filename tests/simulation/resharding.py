@@ -115,6 +115,9 @@ async def _see_through(site, areas: list[int], source, target, began_s: float) -
         is_taken = any(
             each.shard not in (source.shard, target.shard) for area in areas for each in site.owners_of(area)
         )
+        # A target that delays writes ends a cancelled import only after the commands that it has received.
+        was_busy = source.has_logged("refused: ERR Slots are being imported already", began_s)
+        is_taken |= was_busy and target.has_logged("The connection to the source broke", began_s)
         return is_struck or was_down or is_taken or site.flushed_s >= began_s or room.short_s >= began_s - PROOF_S
 
     def problem() -> str:
