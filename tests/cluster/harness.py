@@ -46,6 +46,9 @@ class MemoryReplication(Replication):
     def change_shard(self, old_id: bytes, new_id: bytes) -> None:
         """There is no group."""
 
+    def note_flush(self) -> None:
+        """There is no record of the data."""
+
     def forget_node(self, node_id: bytes, host: bytes, ports: list[int]) -> None:
         """There is no group."""
 
