@@ -95,7 +95,7 @@ class Snapshots:
     def aux(self, is_log_base: bool) -> list[tuple[bytes, bytes]]:
         """Aux fields that describe the origin of the file."""
         replication = self.engine.role.replication
-        origin = replication.snapshot_origin() if replication is not None and not is_log_base else []
+        origin = replication.snapshot_origin() if replication is not None else []
         return [
             (b"redis-ver", REDIS_VERSION.encode()),
             (b"redis-bits", b"64"),
@@ -104,7 +104,7 @@ class Snapshots:
             (b"aof-base", b"%d" % is_log_base),
             *([(LOG_STATE, self._log_state)] if self._log_state and not is_log_base else []),
             # The replication offset of the data, except in the base of a log, which is not all of the data.
-            *[field for field in origin if self._has_offset or field[0] == HAS_DATA_FIELD],
+            *[field for field in origin if (self._has_offset and not is_log_base) or field[0] == HAS_DATA_FIELD],
         ]
 
     def sync_every(self, is_log_base: bool) -> int:

@@ -412,7 +412,7 @@ def _take_logged_writes(primary: Instance, information: Information) -> None:
 
     A snapshot resets the count of writes, so more keys count too.  Fewer keys may have expired.
     """
-    history = information.sync.replication_id
+    history, last_history = information.sync.replication_id, next(reversed(primary.offsets), None)
     is_same = information.role == Role.PRIMARY and history in primary.offsets
     has_grown = is_same and (information.changes > primary.changes or information.keys > (primary.keys or 0))
     if not (information.has_log and is_same):
@@ -422,8 +422,9 @@ def _take_logged_writes(primary: Instance, information: Information) -> None:
     if information.role != Role.PRIMARY or information.origin != primary.origin or information.lacks_data:
         primary.has_written = primary.has_stored = False  # it may have restarted without its files
     primary.has_written |= has_grown
-    # A server that makes snapshots also saves when it stops, which no sentinel sees.
-    primary.has_stored |= primary.has_written and (information.has_log or information.saves > 0)
+    # A server that makes snapshots also saves when it stops.  That shows only if it restarts with its last history.
+    has_reloaded = information.second_id == last_history
+    primary.has_stored |= primary.has_written and (information.has_log or information.saves > 0 or has_reloaded)
     primary.changes = information.changes
 
 

@@ -962,10 +962,10 @@ async def test_a_replica_of_the_successor_comes_before_the_former_primary(site, 
     assert other.is_primary
 
 
-@pytest.mark.parametrize("way", ["log and restart", "snapshot", "stop"])
+@pytest.mark.parametrize("way", ["log and restart", "snapshot", "stop", "stop and start"])
 async def test_a_former_primary_does_not_replace_writes_that_its_successor_has_stored(site, way):
     old = await site.start(**LOG)
-    new = await site.start_replica(old, **{"snapshot": {}, "stop": {"save": "3600 1"}}.get(way, LOG))
+    new = await site.start_replica(old, **(LOG if "log" in way else {"save": "3600 1" if "stop" in way else ""}))
     sentinel = await site.start_sentinel(old, 1, "sentinel down-after-milliseconds m 3000")
     await old.run("SET first 1", "WAIT 1 0")
     await new.run("SAVE" if way == "stop" else "PING")
@@ -976,6 +976,11 @@ async def test_a_former_primary_does_not_replace_writes_that_its_successor_has_s
     await site.sleep(11)
     if way == "stop":
         await new.stop()
+    elif way == "stop and start":
+        await new.stop()
+        await new.boot(replicaof=None)
+        await site.sleep(2)
+        new.kill()
     else:
         await (new.run("SAVE") if way == "snapshot" else restart(new, replicaof=None))
         await site.sleep(2)
@@ -1043,3 +1048,38 @@ async def test_a_replica_that_was_in_step_without_a_record_counts_with_such_file
         each.kill()
     await replica.boot()
     await replica.shows(20, role="master")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("files", ["snapshot", "log", "rewritten log", "checkpoints"])
+@pytest.mark.parametrize("is_node", [False, True])
+async def test_the_files_of_a_server_that_never_had_a_replica_do_not_count_in_another_shard(site, files, is_node):
+    settings, command = FILES[files]
+    other, _, primary, replica = await site.start_cluster(0, 0, 1, cluster_replica_validity_factor=0, **settings)
+    stranger = other if is_node else await site.start(**settings)
+    await stranger.run("SET b other" if is_node else "SET a other", command)
+    await stranger.settle()
+    await primary.run("SET a v", "WAIT 1 0")
+    for each in (replica, primary):
+        each.kill()
+    shutil.rmtree(replica.folder / "appendonlydir", ignore_errors=True)
+    shutil.copytree(stranger.folder, replica.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.conf*"))
+    await replica.boot()
+    assert replica.figure("replica_has_data") == "0"
+
+
+@pytest.mark.medium
+async def test_a_snapshot_from_before_the_first_replica_counts_in_its_own_shard(site):
+    _, _, old = await site.start_cluster(0, 0, 0, cluster_replica_validity_factor=0)
+    await old.run("SET a v", "SAVE")
+    new = await site.start(**old.settings)
+    await new.run(f"CLUSTER MEET {old.host} 6379")
+    await new.repeat(f"CLUSTER REPLICATE {old.node_id()}", "OK")
+    await new.shows(30, master_link_status="up")
+    await site.sleep(5)
+    await new.run("CLUSTER FAILOVER")
+    await old.shows(30, master_link_status="up")
+    await site.sleep(5)
+    new.kill()
+    await restart(old)
+    await old.shows(30, role="master")
