@@ -166,8 +166,8 @@ class Takeover:
         if has_witnesses and roster.can_go_on(present):
             return Verdict.QUORUM
         given_up = set(ledger.forgotten)
-        if len(roster.members) == 2 and ledger.me() not in roster.members:
-            # We may be the primary of a pair, back without its disk.
+        if len(roster.members - {ledger.me()}) == 2 and ledger.me() not in roster.voters:
+            # We may be one of a pair, back without its disk.  Until we vote, the other cannot commit our term.
             given_up.update(each for each in roster.members if roster.addresses[each] == ledger.address)
         if self.motive == Motive.FORCED or (roster.members & witnesses and roster.members - witnesses <= given_up):
             return Verdict.NEW_GROUP

@@ -224,6 +224,8 @@ def test_verdicts(server):
         (roster("abc"), {}, {"forgotten": names("bc")}, Verdict.NEW_GROUP),
         (roster("bc"), {}, {"forgotten": names("bc")}, Verdict.NO_WITNESSES),
         (roster("bc", author="c"), answers("b"), wiped, Verdict.NEW_GROUP),
+        (roster("bc", others="a", author="b"), answers("b"), {"address": b"c:1"}, Verdict.NEW_GROUP),
+        (roster("bc", others="d", author="c"), answers("bd"), wiped, Verdict.NO_MAJORITY),
         (roster("ac", author="c"), {}, {"address": b"c:1"}, Verdict.NO_MAJORITY),
         (None, answers("b"), {}, Verdict.NO_WITNESSES),
     ]:
