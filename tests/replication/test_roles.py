@@ -337,7 +337,7 @@ def test_an_incomplete_origin_in_a_file_is_ignored(world, aux: dict[bytes, bytes
     before = node.replication.history.id
     node.replication.take_origin(aux)
     assert node.replication.history.id == before
-    assert node.replication.snapshot_origin() == []
+    assert [name for name, _ in node.replication.snapshot_origin()] == [b"miniredis-has-data"]
 
 
 def test_repl_backlog_ttl_drops_the_backlog_of_a_primary_without_replicas(world):
