@@ -431,6 +431,21 @@ async def test_a_search_fails_while_a_replica_that_was_sent_away_has_the_keys_of
     await node.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
 
 
+async def test_a_replica_that_gets_a_slot_during_a_search_is_not_blamed_for_its_keys(site):
+    settings = {"cluster_require_full_coverage": "no", "cluster_node_timeout": 15000, "appendonly": "yes"}
+    node, _, owner, replica = await site.start_cluster(1, 0, 0, **settings)
+    await node.repeat(CREATE_INDEX)
+    await owner.run("HSET a t word")
+    await owner.stop()
+    replica.stall(2)
+    asked = Deferred.fromCoroutine(node.reply("FT.SEARCH i word", within_s=30))
+    await site.sleep(0.1)
+    await owner.boot()
+    await owner.repeat(f"CLUSTER MIGRATESLOTS SLOTSRANGE 15495 15495 NODE {node.node_id()}")
+    assert "has keys in them" not in str(await asked)
+    await node.repeat("FT.SEARCH i word NOCONTENT", r"\[1, b'a'\]")
+
+
 async def test_a_search_fails_if_its_node_is_reset_while_it_waits_for_a_shard(site):
     node, busy = await site.start_cluster(0, 0, cluster_require_full_coverage="no")
     await node.repeat(CREATE_INDEX)
