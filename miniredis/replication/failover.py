@@ -41,7 +41,10 @@ class Failover:
         #: Functions that make us a replica of the target, with a request to take over, and a primary again.
         self.hand_over: Callable[[str, int], None] = hand_over
         self.take_back: Callable[[], None] = take_back
+        #: Whether the stream must go on for a moment, since no replica could serve after a handover now.
+        self.is_too_early: Callable[[], bool] = bool
         self.state: FailoverState = FailoverState.NONE
+        self._is_put_off: bool = False
         self._target: tuple[str, int] = ("", 0)
         self._is_forced: bool = False
         self._deadline_ms: int = -1
@@ -77,7 +80,8 @@ class Failover:
         self.engine.held_keys.when_free(self._end_stream)  # a MIGRATE in progress has yet to delete its keys
 
     def _end_stream(self) -> None:
-        if self.state != FailoverState.WAITING_FOR_SYNC:
+        self._is_put_off = self.state == FailoverState.WAITING_FOR_SYNC and self.is_too_early()
+        if self.state != FailoverState.WAITING_FOR_SYNC or self._is_put_off:
             return
         # Two requests, because a replica's acknowledgement does not include the request itself: the answer to the
         # second one confirms everything up to and including the first.
@@ -96,6 +100,8 @@ class Failover:
         """Check the failover's progress: ten times a second, and after acknowledgements."""
         if self.state != FailoverState.WAITING_FOR_SYNC:
             return
+        if self._is_put_off:
+            self._end_stream()
         host, port = self._target
         for replica in self.primary.replicas:
             if not self.primary.is_paused or (host and replica is not self._find(host, port)):
@@ -142,7 +148,7 @@ class Failover:
         self.state = FailoverState.NONE
         self._target = ("", 0)
         self._deadline_ms = -1
-        self.primary.is_paused = False
+        self.primary.is_paused = self._is_put_off = False
         if not self.engine.role.is_replica:
             self.engine.keyspace.set_expire_policy(EXPIRE_DELETE)
         self.engine.pause.end(FOR_FAILOVER)

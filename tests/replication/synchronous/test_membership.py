@@ -146,6 +146,19 @@ def test_the_primary_of_a_pair_replaces_its_replica_after_a_restart_too(world):
     assert serves(primary, attach(primary, 7009))
 
 
+@pytest.mark.parametrize("delay_s", [0, 0.01, 0.05])
+def test_the_primary_of_a_pair_hands_over_to_a_new_replica_only_when_that_votes(world, delay_s: float):
+    primary, dead = with_key(world, 2)
+    dead.crash()
+    world.run(0.2)
+    world.delay = lambda: 0.02
+    new = attach(primary, 7009)
+    world.run_until(new.is_in_step)
+    world.run(delay_s)
+    assert primary.call("FAILOVER") == OK
+    assert serves(new, primary)
+
+
 def test_a_majority_replaces_a_dead_primary_and_the_old_one_answers_no_read(world):
     old, new, replica = with_key(world, 3, min_sync_replicas="2", sync_replication_timeout="20000")
     world.cut = {(7001, 7002), (7001, 7003), (7001, 7009)}
