@@ -274,7 +274,7 @@ def _why_no_successor(sentinel: Sentinel, primary: Instance, now_ms: int) -> tup
     for replica in sorted(primary.replicas.values(), key=lambda each: each.priority == 0):
         found = objection(sentinel, primary, replica, now_ms)
         if found is None:
-            return _why_no_takeover(primary), ""
+            return _why_no_takeover(primary, replica), ""
         reason, remedy = _explain(primary, replica, found)
         # While the primary is down, a replica that an operator can force comes first: its remedy has the way out.
         at = 0 if primary.is_down and found in WITHOUT_DATA and holder_of_data(primary) is None else len(reasons)
@@ -282,9 +282,14 @@ def _why_no_successor(sentinel: Sentinel, primary: Instance, now_ms: int) -> tup
     return reasons[0] if reasons else ("", "")
 
 
-def _why_no_takeover(primary: Instance) -> str:
+def _why_no_takeover(primary: Instance, candidate: Instance) -> str:
     """With min-sync-replicas N, a takeover may miss N members, and the primary is one of them."""
     members = primary.sync.members
+    if len(members) == 2 and candidate.sync.takes_part() and primary.is_down and not _is_demoted(primary):
+        return (
+            "The primary is down, and a min-sync-replicas pair serves only while both run. Start it. If it is gone for "
+            "good, run SYNCGROUP FORCE on the replica, and give that a new replica"
+        )
     missing = [
         each
         for each in primary.replicas.values()

@@ -296,19 +296,22 @@ class Sentinel:
 
     def move_primary(self, primary: Instance, address: Address, now_ms: int) -> None:
         """Change the address of a primary; the old address becomes that of a replica."""
-        before = primary.address
-        places = [each.address for each in primary.replicas.values() if not each.address.is_same(address)]
-        if not before.is_same(address):
-            places.append(before)
-        behind = [each.address for each in primary.replicas.values() if not each.reached and each.has_lost_writes()]
+        servers = [*primary.replicas.values(), primary]
+        places = {each: each.address for each in servers if not each.address.is_same(address)}
+        behind = [each for each in places if not each.reached and each.has_lost_writes()]
+        had_origin = any(each.had_origin for each in servers if each not in places)
         self.reset(primary, now_ms, keep_sentinels=True)
         primary.address = address
-        for place in places:
+        for known, place in places.items():
             replica = self.add_replica(primary, place, now_ms)
             if replica is not None:
-                replica.was_primary, replica.is_inherited = place is before, True
-                replica.lacks_earlier_writes = any(place is each for each in behind)
+                replica.was_primary, replica.is_inherited = known is primary, True
+                replica.lacks_earlier_writes = known in behind
+                # A failover changes nothing about whose data a server has.
+                replica.had_origin, replica.is_new = known.had_origin, known.is_new
+                replica.has_strayed = known.has_strayed
                 self.event("notice", "+slave", replica)
+        primary.had_origin = had_origin
         self.save()
 
 

@@ -1083,3 +1083,91 @@ async def test_a_snapshot_from_before_the_first_replica_counts_in_its_own_shard(
     new.kill()
     await restart(old)
     await old.shows(30, role="master")
+
+
+@pytest.mark.parametrize("was_primary", [True, False])
+async def test_files_without_a_record_do_not_count_on_a_server_that_has_missed_a_failover(site, was_primary):
+    stranger = await site.start()
+    await stranger.run("MSET other 1 more 2", "SAVE")
+    old = await site.start()
+    new = await site.start_replica(old)
+    absent = old if was_primary else await site.start_replica(old)
+    await old.run("SET k v")
+    sentinel = await site.start_sentinel(old)
+    await site.sleep(11)
+    for each in {absent, old}:
+        each.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log())
+    await site.sleep(2)
+    new.kill()
+    shutil.copy(stranger.folder / "dump.rdb", absent.folder)
+    await absent.boot()
+    await site.sleep(10)
+    assert b"NOGOODSLAVE" in await sentinel.reply("SENTINEL CKQUORUM m")
+    assert sentinel.log().count("+switch-master") == 1
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("source", ["shard", "single", "pair"])
+async def test_other_files_do_not_count_on_a_node_that_has_loaded_them_as_a_failed_primary(site, source):
+    other, _, old, new = await site.start_cluster(0, 0, 1)
+    stranger = other if source == "shard" else await site.start() if source == "single" else (await start_pair(site))[0]
+    await stranger.run("SET b other" if source == "shard" else "SET a other", "SAVE")
+    old.kill()
+    await new.shows(30, role="master")
+    await new.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 100")
+    shutil.copy(stranger.folder / "dump.rdb", old.folder)
+    await old.boot()
+    await old.shows(30, role="slave", replica_has_data="0")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("settings", [{"save": "3600 1"}, LOG])
+async def test_the_files_of_a_converted_server_count_once_it_has_had_a_replica(site, settings):
+    old = await site.start(databases=1, **settings)
+    await old.run("SET a v")
+    await old.stop()
+    await old.boot(cluster_enabled="yes")
+    await old.run("CLUSTER ADDSLOTSRANGE 0 15494 15496 16383")
+    new = await site.start(**old.settings)
+    await new.run(f"CLUSTER MEET {old.host} 6379")
+    await new.repeat(f"CLUSTER REPLICATE {old.node_id()}", "OK")
+    await new.shows(30, master_link_status="up")
+    await site.sleep(3)
+    await new.run("CLUSTER FAILOVER")
+    await old.shows(30, master_link_status="up")
+    new.kill()
+    await restart(old)
+    await old.shows(role="slave", replica_has_data="1")
+
+
+async def test_a_synchronous_pair_cannot_fail_over_while_its_primary_is_dead(site):
+    primary, replica = await start_pair(site, min_sync_replicas=1)
+    await primary.repeat("SET k v", "OK")
+    sentinel = await site.start_sentinel(primary)
+    await sentinel.repeat("SENTINEL CKQUORUM m", "OK 1.*")
+    primary.kill()
+    await sentinel.repeat("SENTINEL CKQUORUM m", ".*NOGOODSLAVE.*pair.*SYNCGROUP FORCE.*", within_s=10)
+    await site.sleep(30)
+    await replica.run("SYNCGROUP FORCE")
+    await site.start_replica(replica, min_sync_replicas=1)
+    await site.until(lambda: "+switch-master" in sentinel.log(), within_s=60)
+    await replica.repeat("GET k", "v")
+
+
+async def test_a_stranger_that_has_not_finished_its_first_sync_stays_one_after_a_failover(site):
+    stranger, _ = await start_pair(site)
+    await stranger.run("MSET other 1 more 2")
+    old, new = await start_pair(site)
+    for each in (old, new):
+        await each.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 1000")
+    await old.run("SET k v", "WAIT 1 0")
+    await stranger.run(f"REPLICAOF {old.host} 6379")
+    sentinel = await site.start_sentinel(old)
+    await site.sleep(11)
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log(), within_s=60)
+    await stranger.shows(30, master_host=new.host)
+    new.kill()
+    await site.sleep(30)
+    assert not stranger.is_primary
