@@ -314,12 +314,23 @@ class Site:
 
     # -- health
 
-    def waiting_client(self) -> str:
-        return next(filter(None, (client.obstacle() for client in self.clients)), "")
+    async def await_clients(self, obstacle) -> None:
+        """On a slow disk, writes take turns.  So a long pipeline gets more time, if no client has stood still."""
+
+        def obstacles() -> set[str]:
+            return set(filter(None, map(obstacle, self.clients)))
+
+        for _ in range(4 if "hot-memory" in self.plan.features else 1):
+            await self.world.until(obstacles, 15)
+            before = obstacles()
+            if not await self.world.until(obstacles, 15) or before & obstacles():
+                break
+        left = before & obstacles() or obstacles()
+        self.world.require(not left, f"No progress in 30 s: {min(left, default='')}")
 
     async def pause_clients(self) -> None:
         self.is_quiet = True
-        await self.demand(self.waiting_client, 30)
+        await self.await_clients(lambda client: client.obstacle())
 
     def problem(self) -> str:
         """Why a client could still get an error; empty if the installation is healthy."""

@@ -205,6 +205,4 @@ def _has_slots(machine) -> bool:
 
 async def _each_client_steps(site) -> None:
     steps = {client: client.steps for client in site.clients}
-    await site.demand(
-        lambda: any(each.steps == steps[each] for each in steps) and (site.waiting_client() or "idle"), 30
-    )
+    await site.await_clients(lambda client: client.steps == steps[client] and (client.obstacle() or "idle"))
