@@ -41,8 +41,8 @@ class Failover:
         #: Functions that make us a replica of the target, with a request to take over, and a primary again.
         self.hand_over: Callable[[str, int], None] = hand_over
         self.take_back: Callable[[], None] = take_back
-        #: Whether the stream must go on for a moment, since no replica could serve after a handover now.
-        self.is_too_early: Callable[[], bool] = bool
+        #: Whether the stream must go on for a moment, since one of these replicas could not take over yet.
+        self.is_too_early: Callable[[list[Replica]], bool] = lambda _: False
         self.state: FailoverState = FailoverState.NONE
         self._is_put_off: bool = False
         self._target: tuple[str, int] = ("", 0)
@@ -80,7 +80,9 @@ class Failover:
         self.engine.held_keys.when_free(self._end_stream)  # a MIGRATE in progress has yet to delete its keys
 
     def _end_stream(self) -> None:
-        self._is_put_off = self.state == FailoverState.WAITING_FOR_SYNC and self.is_too_early()
+        target = self._find(*self._target)
+        targets = [each for each in self.primary.replicas if each is target or not self._target[0]]
+        self._is_put_off = self.state == FailoverState.WAITING_FOR_SYNC and self.is_too_early(targets)
         if self.state != FailoverState.WAITING_FOR_SYNC or self._is_put_off:
             return
         # Two requests, because a replica's acknowledgement does not include the request itself: the answer to the

@@ -159,6 +159,15 @@ def test_the_primary_of_a_pair_hands_over_to_a_new_replica_only_when_that_votes(
     assert serves(new, primary)
 
 
+@pytest.mark.parametrize("count", [0, 2])
+def test_a_handover_to_a_replica_that_is_just_joining_waits_for_it(world, count: int):
+    primary, *others = with_key(world, count) if count else [Server(world, 7001, Files(), {"min_sync_replicas": "1"})]
+    world.delay = lambda: 0.02
+    new = attach(primary, 7009)
+    world.run_until(lambda: primary.call("FAILOVER", *(["TO", HOST, "7009"] if count else [])) == OK)
+    world.run_until(lambda: new.replication.is_leading() and is_settled([new, primary, *others]), 15)
+
+
 def test_a_majority_replaces_a_dead_primary_and_the_old_one_answers_no_read(world):
     old, new, replica = with_key(world, 3, min_sync_replicas="2", sync_replication_timeout="20000")
     world.cut = {(7001, 7002), (7001, 7003), (7001, 7009)}
