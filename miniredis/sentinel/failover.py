@@ -18,7 +18,7 @@ from __future__ import annotations
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel import coordinated, fencing
 from miniredis.sentinel.candidates import select_replica, worth
-from miniredis.sentinel.instances import Address, FailoverStep, Instance, Reconfiguration
+from miniredis.sentinel.instances import Address, FailoverStep, Instance, Reconfiguration, Role
 from miniredis.sentinel.quorum import elected
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.timing import DESYNCHRONIZATION_MS
@@ -228,10 +228,25 @@ def _wait_for_takeover(sentinel: Sentinel, primary: Instance, now_ms: int) -> No
     if not promoted.sync.takes_part():
         return
     promoted.info_ms = 0
+    if promoted.reported_role == Role.PRIMARY:
+        primary.info_ms = 0  # for `primary_leads`
     if now_ms - primary.promotion_asked_ms >= REPEAT_MS and not promoted.is_down:
         primary.promotion_asked_ms = now_ms
         for argv in ([b"MULTI"], [b"SLAVEOF", b"NO", b"ONE"], [b"CONFIG", b"REWRITE"], [b"EXEC"]):
             sentinel.send(promoted, argv, sentinel.log_errors(promoted))
+
+
+def primary_leads(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
+    """The primary of a pair is back and has taken over first.  Neither serves until the chosen replica follows it."""
+    promoted = primary.promoted
+    if primary.failover_state != FailoverStep.WAIT_PROMOTION or promoted is None or primary.is_coordinated:
+        return
+    if (
+        promoted.reported_role == Role.PRIMARY
+        and promoted.sync.takes_part()
+        and sentinel.follow(promoted, primary.address)
+    ):
+        _give_up(sentinel, primary, "-failover-abort-master-is-back", now_ms)
 
 
 def promoted_reports(sentinel: Sentinel, primary: Instance, promoted: Instance, now_ms: int) -> None:

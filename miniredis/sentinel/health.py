@@ -284,8 +284,9 @@ def _why_no_successor(sentinel: Sentinel, primary: Instance, now_ms: int) -> tup
 
 def _why_no_takeover(primary: Instance, candidate: Instance) -> str:
     """With min-sync-replicas N, a takeover may miss N members, and the primary is one of them."""
-    members = primary.sync.members
-    if len(members) == 2 and candidate.sync.takes_part() and primary.is_down and not _is_demoted(primary):
+    group = primary.sync if primary.sync.members else candidate.sync  # the sentinel may never have reached the primary
+    members, is_dead = group.members, primary.is_down and not (_is_demoted(primary) or candidate.primary_link_up)
+    if len(members) == 2 and candidate.sync.takes_part() and is_dead:
         return (
             "The primary is down, and a min-sync-replicas pair serves only while both run. Start it. If it is gone for "
             "good, run SYNCGROUP FORCE on the replica, and give that a new replica"
@@ -293,13 +294,10 @@ def _why_no_takeover(primary: Instance, candidate: Instance) -> str:
     missing = [
         each
         for each in primary.replicas.values()
-        if (
-            each.is_down
-            or (not each.sync.is_witness_of(primary.sync) and (primary.is_down or not each.primary_link_up))
-        )
+        if (each.is_down or (not each.sync.is_witness_of(group) and (primary.is_down or not each.primary_link_up)))
         and any(f"{host}:{each.address.port}" in members for host in (each.address.host, each.address.ip))
     ]
-    if not missing or len(missing) < primary.sync.needed:
+    if not missing or len(missing) < group.needed:
         return ""
     state = "is down" if missing[0].is_down else "may have lost writes"
     return (

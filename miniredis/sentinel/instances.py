@@ -389,13 +389,14 @@ class Instance:
         """
         if self.primary is None or self.was_in_step or self.sync.takes_part():
             return False
-        if not self.reached:
-            return (self.primary.has_stored or self.lacks_earlier_writes) and not self.was_online
+        if not (self.reached or self.was_online):
+            return self.primary.has_stored or self.lacks_earlier_writes
         logged_after = self.primary.logged_after
         known = [(history, offset) for history, offset in self.offsets.items() if history in logged_after]
+        # It is set back also at the very end of a history, if it had gone on to the next.
+        reached = self.reached if next(reversed(self.reached), None) in self.offsets else {}
         return len(known) > 0 and all(
-            offset <= logged_after[history] and offset < self.reached.get(history, MAX_OFFSET)
-            for history, offset in known
+            offset <= logged_after[history] and offset < reached.get(history, MAX_OFFSET) for history, offset in known
         )
 
     def has_missed_failover(self) -> bool:

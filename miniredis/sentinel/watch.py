@@ -394,6 +394,8 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         sign = "+" if information.role == instance.kind else "-"
         level = "verbose" if instance.is_promoted else "notice"
         sentinel.event(level, f"{sign}role-change", instance, f"new reported role is {information.role}")
+    if instance is watched and information.sync.is_leading and not sentinel.in_tilt:
+        failover.primary_leads(sentinel, instance, now_ms)
     if sentinel.in_tilt or instance.kind != Role.REPLICA:
         return
     primary = instance.primary
