@@ -87,6 +87,8 @@ class Cluster(LocalNode):
             engine.role.replication.cluster_node_id = lambda: self.view.myself.id
             engine.role.replication.cluster_primary_id = lambda: self.view.myself.head().id
             engine.role.replication.cluster_shard_ids = self._shard_ids
+            engine.role.replication.adopted_files = self.view.adopted_files
+            engine.role.replication.adopt_files = self._adopt_files
             engine.role.replication.is_spare_node = lambda: not self.view.myself.slots
 
     def begin(self) -> None:
@@ -99,6 +101,10 @@ class Cluster(LocalNode):
 
     def _shard_ids(self) -> list[bytes]:
         return [self.view.myself.shard_id, self.view.myself.head().shard_id]
+
+    def _adopt_files(self, mark: bytes) -> None:
+        self.view.adopted_files = mark
+        self.view.save_later(sync=True)
 
     def _answer_inquiry(self, session: Session, question: bytes) -> object:
         self.migrations.cancel_imports(parse_record(question).slots(Kind.OFFER))

@@ -127,8 +127,6 @@ class StorageHooks:
         self.keep_copy: Callable[[], bool] = _nothing_to_keep
         #: Called after a primary's data has replaced ours, with the source code of its function libraries.
         self.on_data_replaced: list[Callable[[list[bytes]], None]] = []
-        #: Saves soon, if snapshots are how this server keeps its data.
-        self.renew_snapshot: Callable[[], object] = bool
         #: Called when data may have changed in a way that the log and the replicas were not told.
         self.on_unlogged_change: list[Callable[[], None]] = []
         #: Whether memory has a part of a transaction of our primary, which no file may get.

@@ -67,6 +67,9 @@ class Replication:
         self.cluster_primary_id: Callable[[], bytes] = _no_node
         #: Returns the shard IDs of this node and of its primary, which can differ for a while; none outside a cluster.
         self.cluster_shard_ids: Callable[[], list[bytes]] = list
+        #: The mark of foreign files whose data a cluster node has made that of its shard, and how it saves a new one.
+        self.adopted_files: bytes = b""
+        self.adopt_files: Callable[[bytes], None] = lambda _: None
         #: Returns whether this server is a cluster node without slots.
         self.is_spare_node: Callable[[], bool] = lambda: False
 

@@ -62,7 +62,7 @@ _CHECKSUM_WORD: Final = b"#CRC64:"
 #: The position of the data for min-sync-replicas: an annotation after its commands, or an aux field of an RDB file.
 _POSITION_WORD: Final = b"#SYNC:"
 POSITION_FIELD: Final = b"sync-position"
-#: `History.has_data` of replication, as 0, 1:ORIGIN[:SHARD] or ?:[:SHARD]: an annotation, or an aux field of RDB.
+#: `History.has_data` of replication, as 0, 1:ORIGIN[:SHARD] or ?:ID[:SHARD]: an annotation, or an RDB aux field.
 _HAS_DATA_WORD: Final = b"#HASDATA:"
 HAS_DATA_FIELD: Final = b"miniredis-has-data"
 _TIMESTAMP: Final = re.compile(rb"#TS:([0-9]{1,18})\Z")

@@ -79,7 +79,6 @@ class Persistence:
         engine.config.on_change("save", self._save_points_changed)
         engine.config.follow(["appendfsync"], self.live.pause_for_first_base)
         engine.storage.on_data_replaced.append(self._data_replaced)
-        engine.storage.renew_snapshot = self._renew_snapshot
         engine.storage.on_flush_all.append(self._flushed)
 
     @property
@@ -272,9 +271,6 @@ class Persistence:
         except Refused as problem:
             self.engine.log("warning", f"The append only file is off: {problem}")
             self.live.note_loss("it could not be turned on again")
-
-    def _renew_snapshot(self) -> None:
-        self.snapshots.is_scheduled |= self.log is None and bool(self.snapshots.save_points())
 
     def _turn_off(self) -> None:
         self.rewriter.cancel()

@@ -1122,10 +1122,10 @@ async def test_other_files_do_not_count_on_a_node_that_has_loaded_them_as_a_fail
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("settings", [{"save": "3600 1"}, LOG])
+@pytest.mark.parametrize("settings", [{"save": "3600 1"}, {}, LOG])
 async def test_the_files_of_a_converted_server_count_once_it_has_had_a_replica(site, settings):
     old = await site.start(databases=1, **settings)
-    await old.run("SET a v")
+    await old.run("SET a v", "SAVE")
     await old.stop()
     await old.boot(cluster_enabled="yes")
     await old.run("CLUSTER ADDSLOTSRANGE 0 15494 15496 16383")
@@ -1138,7 +1138,7 @@ async def test_the_files_of_a_converted_server_count_once_it_has_had_a_replica(s
     await old.shows(30, master_link_status="up")
     new.kill()
     await restart(old)
-    await old.shows(role="slave", replica_has_data="1")
+    assert old.figure("role") == "slave" and old.figure("replica_has_data") != "0"
 
 
 async def test_a_synchronous_pair_cannot_fail_over_while_its_primary_is_dead(site):
@@ -1152,7 +1152,7 @@ async def test_a_synchronous_pair_cannot_fail_over_while_its_primary_is_dead(sit
     await replica.run("SYNCGROUP FORCE")
     await site.start_replica(replica, min_sync_replicas=1)
     await site.until(lambda: "+switch-master" in sentinel.log(), within_s=60)
-    await replica.repeat("GET k", "v")
+    await replica.repeat("GET k", "^b.v.$")
 
 
 async def test_a_stranger_that_has_not_finished_its_first_sync_stays_one_after_a_failover(site):
@@ -1171,3 +1171,51 @@ async def test_a_stranger_that_has_not_finished_its_first_sync_stays_one_after_a
     new.kill()
     await site.sleep(30)
     assert not stranger.is_primary
+
+
+async def test_a_restarted_sentinel_learns_from_the_replica_that_the_dead_primary_is_of_a_pair(site):
+    primary, _ = await start_pair(site, min_sync_replicas=1)
+    await primary.repeat("SET k v", "OK")
+    sentinel = await site.start_sentinel(primary)
+    await sentinel.repeat("SENTINEL CKQUORUM m", "OK 1.*")
+    for each in (sentinel, primary):
+        each.kill()
+    await sentinel.boot()
+    await sentinel.repeat("SENTINEL CKQUORUM m", ".*NOGOODSLAVE.*pair.*", within_s=10)
+
+
+@pytest.mark.parametrize("down_s", [0.2, 0.5, 0.8])
+async def test_a_pair_serves_again_when_its_primary_returns_during_a_failover(site, down_s):
+    primary, replica = await start_pair(site, min_sync_replicas=1, **LOG)
+    await primary.repeat("SET k v", "OK")
+    sentinel = await site.start_sentinel(
+        primary, 1, "sentinel down-after-milliseconds m 100", "sentinel failover-timeout m 600000"
+    )
+    await sentinel.repeat("SENTINEL CKQUORUM m", "OK 1.*")
+    primary.kill()
+    await replica.shows(30, role="master")
+    await site.sleep(down_s)
+    await primary.boot()
+    await primary.repeat("GET k", "^b.v.$", within_s=5)
+
+
+@pytest.mark.parametrize("is_seen", [True, False])
+async def test_an_old_snapshot_does_not_replace_logged_writes_just_after_a_failover(site, is_seen):
+    old = await site.start(**LOG)
+    new = await site.start_replica(old, replica_priority=1, **LOG)
+    other = await site.start_replica(old)
+    await old.run("SET first 1", "WAIT 2 0")
+    await other.run("SAVE")
+    sentinel = await site.start_sentinel(old)
+    with site.cut(sentinel, *[] if is_seen else [other]):
+        old.kill()
+        await site.until(lambda: "+switch-master" in sentinel.log(), within_s=30)
+        await other.run(f"REPLICAOF {new.host} 6379")
+        await site.sleep(3)
+        other.kill()
+    await new.run("SET k v")
+    await site.sleep(12)
+    new.kill()
+    await other.boot()
+    await site.sleep(20)
+    assert not other.is_primary

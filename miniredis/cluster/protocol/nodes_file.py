@@ -92,6 +92,8 @@ def render(view: ClusterView, wall_offset_ms: int) -> bytes:
         if not node.is_in_handshake
     ]
     lines.append(b"vars currentEpoch %d lastVoteEpoch %d" % (view.current_epoch, view.last_vote_epoch))
+    if view.adopted_files:  # Redis and earlier releases skip a variable that they do not know
+        lines[-1] += b" adoptedFiles " + view.adopted_files
     return b"\n".join(lines) + b"\n"
 
 
@@ -172,6 +174,8 @@ def _load_vars(view: ClusterView, words: list[bytes]) -> None:
             view.current_epoch = int(value)
         elif name == b"lastVoteEpoch":
             view.last_vote_epoch = int(value)
+        elif name == b"adoptedFiles":
+            view.adopted_files = value
 
 
 def _load_node(
