@@ -385,9 +385,9 @@ class Instance:
 
         One that has never been in step with this primary, as its predecessor, lacks them all.  For the others, a lower
         offset alone does not show it, since pings and hellos count in that too.  A primary without files may come back
-        with less still.  A member of a synchronous group fetches what it lacks.
+        with less still.  A member of the primary's synchronous group fetches what it lacks.
         """
-        if self.primary is None or self.was_in_step or self.sync.takes_part():
+        if self.primary is None or self.was_in_step or (self.sync.takes_part() and self.primary.sync.needed):
             return False
         if not (self.reached or self.was_online):
             return self.primary.has_stored or self.lacks_earlier_writes

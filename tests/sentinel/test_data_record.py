@@ -1219,3 +1219,20 @@ async def test_an_old_snapshot_does_not_replace_logged_writes_just_after_a_failo
     await other.boot()
     await site.sleep(20)
     assert not other.is_primary
+
+
+@pytest.mark.parametrize("policy", ["always", "everysec"])
+async def test_a_member_that_does_not_follow_its_successor_outside_of_the_group_is_no_copy(site, policy):
+    old = await site.start(min_sync_replicas=1, appendonly="yes", appendfsync=policy)
+    new = await site.start_replica(old, **LOG)
+    await old.repeat("SET first 1")
+    sentinel = await site.start_sentinel(old)
+    await site.sleep(2)
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log(), within_s=30)
+    await site.sleep(2)
+    await new.run("SET k v")
+    await new.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 100")
+    await old.boot()
+    await site.sleep(12)
+    assert b"NOGOODSLAVE" in await sentinel.reply("SENTINEL CKQUORUM m")
