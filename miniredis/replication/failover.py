@@ -48,6 +48,8 @@ class Failover:
         self._target: tuple[str, int] = ("", 0)
         self._is_forced: bool = False
         self._deadline_ms: int = -1
+        #: The part of the timeout that is kept for the target to catch up, after the stream has ended.
+        self._reserve_ms: int = 0
         self._wanted_offset: int = 0
 
     def is_on(self) -> bool:
@@ -72,6 +74,7 @@ class Failover:
         self._is_forced = is_forced
         now_ms = self.primary.now_ms()
         self._deadline_ms = now_ms + timeout_ms if timeout_ms > 0 else -1
+        self._reserve_ms = timeout_ms // 2
         self.engine.log("notice", "FAILOVER requested.")
         self.state = FailoverState.WAITING_FOR_SYNC
         # The stream must not change any more: no writes, no expiry, no pings; only these requests for acknowledgements.
@@ -82,7 +85,11 @@ class Failover:
     def _end_stream(self) -> None:
         target = self._find(*self._target)
         targets = [each for each in self.primary.replicas if each is target or not self._target[0]]
-        self._is_put_off = self.state == FailoverState.WAITING_FOR_SYNC and self.is_too_early(targets)
+        latest_ms = self.primary.now_ms() + self._reserve_ms
+        if self._is_put_off and 0 <= self._deadline_ms <= latest_ms:
+            self._is_put_off, self._deadline_ms = False, latest_ms
+        else:
+            self._is_put_off = self.state == FailoverState.WAITING_FOR_SYNC and self.is_too_early(targets)
         if self.state != FailoverState.WAITING_FOR_SYNC or self._is_put_off:
             return
         # Two requests, because a replica's acknowledgement does not include the request itself: the answer to the

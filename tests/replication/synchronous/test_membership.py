@@ -168,6 +168,17 @@ def test_a_handover_to_a_replica_that_is_just_joining_waits_for_it(world, count:
     world.run_until(lambda: new.replication.is_leading() and is_settled([new, primary, *others]), 15)
 
 
+@pytest.mark.parametrize("words", [[], ["FORCE"]])
+def test_a_handover_with_a_short_timeout_does_not_spend_it_on_waiting_for_a_vote(world, words: list[str]):
+    primary, other = with_key(world, 2)
+    world.delay = lambda: 0.02
+    new = attach(primary, 7009)
+    world.run_until(new.is_in_step)
+    world.run(0.05)
+    assert primary.call("FAILOVER", "TO", HOST, "7009", "TIMEOUT", "100", *words) == OK
+    world.run_until(lambda: new.replication.is_leading() and is_settled([new, primary, other]), 15)
+
+
 def test_a_majority_replaces_a_dead_primary_and_the_old_one_answers_no_read(world):
     old, new, replica = with_key(world, 3, min_sync_replicas="2", sync_replication_timeout="20000")
     world.cut = {(7001, 7002), (7001, 7003), (7001, 7009)}
