@@ -215,6 +215,8 @@ class Primary(SyncHost):
         replica.heard_ms = now_ms
         if not replica.has_acked:
             replica.has_acked = True
+            if not self.engine.role.is_replica:
+                self.history.note_received()
             self.engine.problems.remove(OLD_REPLICA, replica.name())
         replica.acked_offset = max(replica.acked_offset, offset)
         if synced >= 0:

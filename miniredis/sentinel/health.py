@@ -285,7 +285,7 @@ def _why_no_successor(sentinel: Sentinel, primary: Instance, now_ms: int) -> tup
 def _why_no_takeover(primary: Instance, candidate: Instance) -> str:
     """With min-sync-replicas N, a takeover may miss N members, and the primary is one of them."""
     group = primary.sync if primary.sync.members else candidate.sync  # the sentinel may never have reached the primary
-    members, is_dead = group.members, primary.is_down and not (_is_demoted(primary) or candidate.primary_link_up)
+    members, is_dead = group.members, primary.is_down and not _is_demoted(primary)
     if len(members) == 2 and candidate.sync.takes_part() and is_dead:
         return (
             "The primary is down, and a min-sync-replicas pair serves only while both run. Start it. If it is gone for "

@@ -1236,3 +1236,43 @@ async def test_a_member_that_does_not_follow_its_successor_outside_of_the_group_
     await old.boot()
     await site.sleep(12)
     assert b"NOGOODSLAVE" in await sentinel.reply("SENTINEL CKQUORUM m")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("settings", [{}, LOG])
+async def test_foreign_files_are_not_adopted_before_a_replica_has_their_data(site, settings):
+    stranger = await site.start(**settings)
+    await stranger.run("SET a other", "SAVE")
+    _, _, old, new = await site.start_cluster(0, 0, 1, **settings)
+    old.kill()
+    shutil.rmtree(old.folder / "appendonlydir", ignore_errors=True)
+    shutil.copytree(stranger.folder, old.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.conf*"))
+    await old.boot(repl_diskless_sync="yes", repl_diskless_sync_delay=100)
+    await old.shows(connected_slaves="1")
+    await site.sleep(0.5)
+    new.kill()
+    await restart(old)
+    assert old.figure("replica_has_data") == "0"
+
+
+@pytest.mark.medium
+async def test_a_start_with_other_files_ends_an_adoption(site):
+    stranger = await site.start()
+    await stranger.run("SET a other", "SAVE")
+    _, _, primary, replica = await site.start_cluster(0, 0, 1)
+    primary.kill()
+    shutil.copy(stranger.folder / "dump.rdb", primary.folder)
+    await primary.boot()
+    await site.until(lambda: "adoptedFiles" in (primary.folder / "nodes.conf").read_text())
+    replica.kill()
+    await restart(primary, "SAVE")
+    await site.until(lambda: "adoptedFiles" not in (primary.folder / "nodes.conf").read_text())
+
+
+async def test_a_synchronous_pair_cannot_fail_over_while_its_primary_hangs(site):
+    primary, _ = await start_pair(site, min_sync_replicas=1)
+    await primary.repeat("SET k v", "OK")
+    sentinel = await site.start_sentinel(primary)
+    await sentinel.repeat("SENTINEL CKQUORUM m", "OK 1.*")
+    primary.stall(20)
+    await sentinel.repeat("SENTINEL CKQUORUM m", ".*NOGOODSLAVE.*pair.*", within_s=2)
