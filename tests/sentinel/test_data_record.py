@@ -1276,3 +1276,48 @@ async def test_a_synchronous_pair_cannot_fail_over_while_its_primary_hangs(site)
     await sentinel.repeat("SENTINEL CKQUORUM m", "OK 1.*")
     primary.stall(20)
     await sentinel.repeat("SENTINEL CKQUORUM m", ".*NOGOODSLAVE.*pair.*", within_s=2)
+
+
+async def test_a_replica_that_restarts_empty_as_the_founder_of_a_group_is_not_promoted(site):
+    primary = await site.start(**LOG)
+    replica = await site.start_replica(primary, min_sync_replicas=1)
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    for each in (replica, primary):
+        each.kill()
+    for file in replica.folder.glob("*.state"):
+        file.unlink()
+    await replica.boot(replicaof=None)
+    assert replica.figure("replica_has_data") == "0"
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+
+
+@pytest.mark.parametrize("needed", [0, 1])
+async def test_a_replica_with_the_files_of_another_synchronous_group_is_not_promoted(site, needed):
+    other, stranger = await start_pair(site, min_sync_replicas=1, **LOG)
+    await other.repeat("SET other v")
+    primary = await site.start(min_sync_replicas=needed, **LOG)
+    replica = await site.start_replica(primary, min_sync_replicas=1, **LOG)
+    await primary.repeat("SET k v")
+    sentinel = await site.start_sentinel(primary)
+    await site.sleep(11)
+    for each in (other, stranger, replica, primary):
+        each.kill()
+    shutil.rmtree(replica.folder / "appendonlydir")
+    shutil.copytree(stranger.folder, replica.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.conf*"))
+    await replica.boot()
+    await site.sleep(10)
+    assert "+selected-slave" not in sentinel.log() and not replica.is_primary
+
+
+@pytest.mark.medium
+async def test_the_files_of_another_synchronous_shard_do_not_count(site):
+    other, _, primary, _, _, replica = await site.start_cluster(1, 1, 1, min_sync_replicas=1, **LOG)
+    await other.repeat("SET b other")
+    await site.sleep(0.3)
+    for each in (replica, primary):
+        each.kill()
+    shutil.rmtree(replica.folder / "appendonlydir")
+    shutil.copytree(other.folder, replica.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.conf*"))
+    await replica.boot()
+    assert replica.figure("replica_has_data") == "0"
