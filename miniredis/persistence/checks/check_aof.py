@@ -42,6 +42,7 @@ from miniredis.persistence.checks.segment_repair import (
     assembly_for,
     has_pages,
     sound_swaps,
+    swapped,
     without_damaged_blocks,
     without_damaged_values,
 )
@@ -438,6 +439,9 @@ class LogCheck:
             self._say(f"{old}: {len(lost)} pages of large values are dropped")
             self._say(f"A list has {LOST_ELEMENT.decode()} for each lost element. The next start names other keys")
             return
+        for each in self._manifest.segments:
+            if each.name.endswith(SWAPS_SUFFIX) and disk.exists(self._path(each)):
+                database = swapped(database, disk.read_file(self._path(each)))
         for key in lost:
             self._say(f"{old}: its value of the key {quote(key).decode()} in database {database} is dropped")
 

@@ -103,6 +103,14 @@ def assembly_for(heads: list[bytes]) -> bytes:
     return assembly(databases)
 
 
+def swapped(database: int, swaps: bytes) -> int:
+    """The database to which this file of swaps brings the keys that segments have for another."""
+    for found in re.findall(re.escape(_SWAP) + rb"\$\d+\r\n(\d+)\r\n\$\d+\r\n(\d+)", sound_swaps(swaps)):
+        first, second = map(int, found)
+        database = {first: second, second: first}.get(database, database)
+    return database
+
+
 def sound_swaps(data: bytes) -> bytes:
     """The second part of a file of swaps, if it has one and its checksum is right."""
     block = data[max(data.find(_SWAP), 0) :]

@@ -214,3 +214,14 @@ def test_a_last_checksum_that_has_become_another_command_is_damage(segment):
     assert check(segment)[0] == 1
     status, text = check(segment, "--fix")
     assert (status, "is dropped" in text, check(segment)[0]) == (0, False, 0)
+
+
+@pytest.mark.medium
+def test_a_dropped_key_is_named_with_its_database_after_swaps(begin, segment):
+    server = begin()
+    for line in ("SWAPDB 0 1", "SWAPDB 1 2"):
+        server.client().run(line)
+    server.checkpoint()
+    server.persistence.stop(False)
+    segment.write_bytes(segment.read_bytes().replace(b"precious", b"precioux"))
+    assert 'key "a" in database 2 is dropped' in check(segment, "--fix")[1]
