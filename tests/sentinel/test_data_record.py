@@ -1321,3 +1321,31 @@ async def test_the_files_of_another_synchronous_shard_do_not_count(site):
     shutil.copytree(other.folder, replica.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.conf*"))
     await replica.boot()
     assert replica.figure("replica_has_data") == "0"
+
+
+@pytest.mark.parametrize("settings", [{}, LOG, {**LOG, "aof_use_rdb_preamble": "no"}], ids=["rdb", "log", "plain log"])
+async def test_a_replica_that_alone_has_min_sync_replicas_counts_after_a_restart(site, settings):
+    primary = await site.start(**LOG)
+    replica = await site.start_replica(primary, min_sync_replicas=1, **settings)
+    await primary.run("SET k v", "WAIT 1 0")
+    await site.sleep(1)
+    primary.kill()
+    for command in ("SAVE", "BGREWRITEAOF" if settings else "SAVE"):
+        await replica.run(command)
+        await site.sleep(1)
+        await restart(replica)
+        assert replica.figure("replica_has_data") == "1"
+    await replica.run("REPLICAOF NO ONE")
+
+
+@pytest.mark.parametrize("needed", [0, 1], ids=["an asynchronous replica", "a member"])
+async def test_other_files_without_a_state_file_do_not_found_a_group(site, needed):
+    primary, replica = await start_pair(site, min_sync_replicas=needed, **LOG)
+    await primary.repeat("SET k v")
+    await site.sleep(1)
+    for each in (primary, replica):
+        each.kill()
+    for file in replica.folder.glob("*.state"):
+        file.unlink()
+    await replica.boot(min_sync_replicas=1)
+    assert "never had" in str(await replica.reply("REPLICAOF NO ONE"))
