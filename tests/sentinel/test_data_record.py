@@ -1349,3 +1349,33 @@ async def test_other_files_without_a_state_file_do_not_found_a_group(site, neede
         file.unlink()
     await replica.boot(min_sync_replicas=1)
     assert "never had" in str(await replica.reply("REPLICAOF NO ONE"))
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("source", ["single", "pair"])
+async def test_other_files_do_not_become_those_of_the_shard_by_a_snapshot(site, source):
+    _, _, old, new = await site.start_cluster(0, 0, 1)
+    stranger = await site.start() if source == "single" else (await start_pair(site))[0]
+    await stranger.run("SET a other", "SAVE")
+    for each in (old, new):
+        each.kill()
+    shutil.copy(stranger.folder / "dump.rdb", old.folder)
+    await old.boot()
+    await restart(old, "SAVE")
+    assert old.figure("replica_has_data") == "0"
+    await new.boot()
+    await new.shows(30, master_link_status="up")
+    await old.shows(30, replica_has_data="1", replica_data_origin=new.figure("replica_data_origin"))
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("settings", [{}, LOG], ids=["older snapshot", "log"])
+async def test_a_cluster_replica_that_has_missed_the_restart_of_its_primary_ranks_last(site, settings):
+    _, _, primary, stale, current = await site.start_cluster(0, 0, 2, **settings)
+    await primary.run("SAVE", f"SET a {'v' * 9999}", "WAIT 2 0")
+    stale.stall(20)
+    await restart(primary)
+    await current.shows(30, master_link_status="up", master_replid=primary.figure("master_replid"))
+    await primary.repeat("SET a new", "OK")
+    await primary.run("WAIT 1 0")
+    assert int(current.figure("slave_repl_offset")) > int(stale.figure("slave_repl_offset")) > 9999
