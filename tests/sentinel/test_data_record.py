@@ -1379,3 +1379,46 @@ async def test_a_cluster_replica_that_has_missed_the_restart_of_its_primary_rank
     await primary.repeat("SET a new", "OK")
     await primary.run("WAIT 1 0")
     assert int(current.figure("slave_repl_offset")) > int(stale.figure("slave_repl_offset")) > 9999
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize(("settings", "command"), [FILES["snapshot"], FILES["log"]], ids=["snapshot", "log"])
+async def test_a_cluster_primary_without_its_files_has_the_data_only_once_a_replica_has(site, settings, command):
+    _, _, old, new = await site.start_cluster(0, 0, 1, **settings)
+    old.kill()
+    shutil.rmtree(old.folder / "appendonlydir", ignore_errors=True)
+    await old.boot(repl_diskless_sync="yes", repl_diskless_sync_delay=100)
+    await old.repeat("SET a other", "OK")
+    await old.shows(30, connected_slaves="1")
+    await restart(old, command)
+    assert old.figure("replica_has_data") == "0"
+    await old.run("CONFIG SET repl-diskless-sync-delay 0")
+    await old.shows(30, replica_has_data="1")
+    new.kill()
+    await restart(old)
+    assert old.figure("replica_has_data") != "0"
+
+
+@pytest.mark.parametrize("has_files", [False, True])
+async def test_data_that_only_the_former_primary_has_had_is_not_that_of_its_successor(site, has_files):
+    stranger, _ = await start_pair(site)
+    await stranger.run("SET other 1", "SAVE")
+    old, new = await start_pair(site)
+    await old.run("SET k v", "WAIT 1 0")
+    await new.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 1000")
+    sentinel = await site.start_sentinel(old)
+    old.kill()
+    if has_files:
+        shutil.copy(stranger.folder / "dump.rdb", old.folder)
+    await old.boot(repl_diskless_sync="yes", repl_diskless_sync_delay=1000)
+    await site.until(lambda: "+reboot master" in sentinel.log(), within_s=30)
+    await old.shows(30, connected_slaves="1")
+    await old.run("SET more 2", "SAVE")
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log(), within_s=60)
+    await old.boot()
+    await old.shows(30, master_host=new.host)
+    await sentinel.repeat("SENTINEL CKQUORUM m", ".*NOGOODSLAVE.*other data now.*", within_s=15)
+    new.kill()
+    await site.sleep(30)
+    assert not old.is_primary
