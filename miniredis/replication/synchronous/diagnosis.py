@@ -106,10 +106,12 @@ class Diagnosis:
         parts = [missing]
         if strangers:
             parts.append(f"Refused, with the data of another group: {b' '.join(strangers).decode()}. {LEAVE_ADVICE}")
-        if not commits.can_take_in():
+        if commits.can_take_in():
+            parts.append(REPLICA_ADVICE if missing else "Attach a replica.")
+        elif self._surveyed:
             parts += [describe_newest(findings), FORCE_ADVICE]
         else:
-            parts.append(REPLICA_ADVICE if missing else "Attach a replica.")
+            parts.append("They may be on their way, as after a failover.")  # FORCE would give them up for nothing
         return " ".join(filter(None, parts))
 
     def of_replica(self, link: PrimaryLink) -> str:

@@ -450,3 +450,14 @@ def test_a_takeover_fetches_from_members_that_serve_no_stale_data(world):
     empty = restart(primary, Restart.WIPE)
     world.run_until(empty.is_leading, 10)
     assert Client(empty).call("GET k") == b"$1\r\nv\r\n"
+
+
+def test_a_new_primary_advises_no_force_while_its_replicas_are_on_their_way(world):
+    old, new, other = with_key(world, 3)
+    world.delay = lambda: 0.02
+    assert old.call("FAILOVER", "TO", HOST, 7002) == OK
+    world.run_until(lambda: new.info("sync_state") == "primary")
+    for each in (old, other):
+        each.crash()
+    assert "FORCE" not in new.problem()
+    assert "SYNCGROUP FORCE" in refusal(new)
