@@ -89,6 +89,7 @@ class Cluster(LocalNode):
             engine.role.replication.cluster_shard_ids = self._shard_ids
             engine.role.replication.adopted_files = self.view.adopted_files
             engine.role.replication.adopt_files = self._adopt_files
+            engine.role.replication.is_cluster_peer = self._is_peer
             engine.role.replication.is_spare_node = lambda: not self.view.myself.slots
 
     def begin(self) -> None:
@@ -101,6 +102,9 @@ class Cluster(LocalNode):
 
     def _shard_ids(self) -> list[bytes]:
         return [self.view.myself.shard_id, self.view.myself.head().shard_id]
+
+    def _is_peer(self, ip: bytes, port: int) -> bool:
+        return any(node.ip == ip and port in (node.port, node.tls_port) for node in self.view.peers())
 
     def _adopt_files(self, mark: bytes) -> None:
         self.view.adopted_files = mark

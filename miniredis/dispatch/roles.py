@@ -70,6 +70,8 @@ class Replication:
         #: The mark of foreign files whose data a cluster node has made that of its shard, and how it saves a new one.
         self.adopted_files: bytes = b""
         self.adopt_files: Callable[[bytes], None] = lambda _: None
+        #: Returns whether another node of the cluster has this IP address and client port.
+        self.is_cluster_peer: Callable[[bytes, int], bool] = lambda _ip, _port: False
         #: Returns whether this server is a cluster node without slots.
         self.is_spare_node: Callable[[], bool] = lambda: False
 
@@ -245,6 +247,8 @@ class ServerRole:
         self.is_replica = False
         #: What the loaded files say about `Replication.lacks_data`: 1 if they have the data, 0 if not, or nothing.
         self.loaded_has_data = b""
+        #: An estimate of the replication offset at the end of the loaded log, which does not record it; else 0.
+        self.logged_offset = 0
         #: The replication of this server; None if it does not support it.
         self.replication: Replication | None = None
         #: Returns the secret with which cluster nodes authenticate; empty if they cannot.

@@ -96,6 +96,8 @@ class Snapshots:
         """Aux fields that describe the origin of the file."""
         replication = self.engine.role.replication
         origin = replication.snapshot_origin() if replication is not None else []
+        # A cluster node estimates its offset after a restart from that of the base.
+        always = [HAS_DATA_FIELD, *([b"repl-offset"] if is_log_base and self.engine.role.mode == b"cluster" else [])]
         return [
             (b"redis-ver", REDIS_VERSION.encode()),
             (b"redis-bits", b"64"),
@@ -103,8 +105,8 @@ class Snapshots:
             (b"used-mem", b"%d" % self.engine.memory.used()),
             (b"aof-base", b"%d" % is_log_base),
             *([(LOG_STATE, self._log_state)] if self._log_state and not is_log_base else []),
-            # The replication offset of the data, except in the base of a log, which is not all of the data.
-            *[field for field in origin if (self._has_offset and not is_log_base) or field[0] == HAS_DATA_FIELD],
+            # The place of the data in the stream, except in the base of a log, which is not all of the data.
+            *[field for field in origin if (self._has_offset and not is_log_base) or field[0] in always],
         ]
 
     def sync_every(self, is_log_base: bool) -> int:

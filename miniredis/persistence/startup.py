@@ -24,6 +24,7 @@ from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of
 from miniredis.persistence.rewriting import Rewriter
 from miniredis.persistence.set_aside import SetAside
 from miniredis.persistence.start_files import StartFiles
+from miniredis.resp.numbers import parse_int64
 
 NEEDS_LOG: Final = "hot-memory and maxdisk need appendonly yes"
 SHORTENED_LOG: Final = ProblemKind(
@@ -115,6 +116,7 @@ class Startup:
             engine.role.replication.take_origin(loading.aux)
         elif engine.role.replication is not None:
             engine.role.replication.take_logged_position(loading.sync_position)
+            engine.role.logged_offset = (parse_int64(loading.aux.get(b"repl-offset", b"")) or 0) + loading.total_bytes
         if loading.files:
             seconds = (engine.time.wall_ms() - loading.began_ms) / 1000
             source = "append only file" if loading.files[0].is_log else "disk"

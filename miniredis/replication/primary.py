@@ -128,6 +128,8 @@ class Primary(SyncHost):
         if not self.replicas and self.history.backlog is None and not self.engine.role.is_replica:
             # Without a backlog, writes were not counted, so the old ID and offset must not be used again.
             self.history.begin_new()
+        if not replica.wants_snapshot_only and not self.engine.role.is_replica:
+            self.history.name_data()
         self.history.open_backlog()
         self._enlist(replica)
         self.full_syncs.add(replica)
@@ -212,12 +214,18 @@ class Primary(SyncHost):
 
     # -- acknowledgements
 
+    def _is_cluster_node(self, replica: Replica) -> bool:
+        """A node names the ID that it follows, unless it is a Redis or in a synchronous group."""
+        replication = self.engine.role.replication
+        is_known = replication is not None and replication.is_cluster_peer(replica.host(), replica.announced_port)
+        return is_known or replica.followed_id != b"" or replica.member_id != b""
+
     def acknowledge(self, replica: Replica, offset: int, synced: int) -> None:
         now_ms = self.now_ms()
         replica.heard_ms = now_ms
         if not replica.has_acked:
             replica.has_acked = True
-            if not self.engine.role.is_replica:
+            if not self.engine.role.is_replica and self._is_cluster_node(replica):
                 self.history.note_received()
             self.engine.problems.remove(OLD_REPLICA, replica.name())
         replica.acked_offset = max(replica.acked_offset, offset)

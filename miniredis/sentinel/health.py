@@ -325,5 +325,7 @@ def _explain(primary: Instance, replica: Instance, found: Objection) -> tuple[st
         )
     if found in WITHOUT_DATA and primary.is_down:
         start = "Start the primary, or a replica that is down."
+        if replica.sync.needed and not (replica.sync.is_member or primary.sync.needed):
+            start += "  If the primary has never had that directive, run CONFIG SET min-sync-replicas 0 on the replica."
         return found, f"{start}  If their data is gone for good, send SENTINEL FAILOVER {primary.name}."
     return found, see_there

@@ -284,6 +284,8 @@ class Instance:
         #: Of a primary: the origins of the data that it has served, also before restarts and failovers.  Its replicas
         #: tell them too, so they are known even if the primary has ended before it was asked.
         self.origins: set[bytes] = set()
+        #: Those of them that the primary has had after others, and no replica has copied, as of a wrong volume.
+        self.unshared_origins: set[bytes] = set()
         #: Of a primary: the addresses at which this sentinel has seen its data.  They outlast failovers.
         self.holders: set[str] = set()
         #: The number of its keys; None before the first INFO.
@@ -356,11 +358,16 @@ class Instance:
         """Whether this replica has never had the data of its primary; it may have that of another server.
 
         Another origin alone proves nothing: the primary may have restarted empty, and this may be the only copy.  It
-        does if the sentinel has seen this replica with the right data before.
+        does if the sentinel has seen this replica with the right data before, or if the primary has given that data up
+        before any replica had it.
         """
-        is_swapped = self.primary is not None and self.name in self.primary.holders and not self.was_in_step
+        primary = self.primary
+        if primary is not None and self.origin in primary.unshared_origins and self.origin != primary.origin:
+            return True
+        is_swapped = primary is not None and self.name in primary.holders and not self.was_in_step
         is_stranger = self.is_new or is_swapped or not self.follows_primary()
-        return self.reports_no_data or (is_stranger and self.has_other_origin(is_sure=True))
+        is_sure = not (is_swapped and self.origin)  # a copy of data without an origin would have none
+        return self.reports_no_data or (is_stranger and self.has_other_origin(is_sure=is_sure))
 
     def may_lack_keys(self) -> bool:
         """Whether this replica is empty and has not been in step, while another server of the group may have keys.

@@ -300,9 +300,6 @@ class Sentinel:
         places = {each: each.address for each in servers if not each.address.is_same(address)}
         behind = [each for each in places if not each.reached and each.has_lost_writes()]
         had_origin = any(each.had_origin for each in servers if each not in places)
-        if any(each.origin in primary.origins - {b""} for each in servers if each not in places):
-            # The old primary may have restarted with other data, which no replica has received.
-            primary.origins &= {b"", *(each.origin for each in primary.replicas.values())}
         self.reset(primary, now_ms, keep_sentinels=True)
         primary.address = address
         for known, place in places.items():

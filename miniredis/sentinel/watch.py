@@ -374,7 +374,12 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     # A primary with files without a record gets its origin only with its first replica.
     is_named = not information.is_data_guessed
     if (instance is watched and is_named) or (information.origin is not None and (shares_history or is_copy)):
-        watched.origins.add(information.origin or b"")
+        origin = information.origin or b""
+        if instance is not watched or information.acknowledging:
+            watched.unshared_origins.discard(origin)
+        elif origin and watched.origins and origin not in watched.origins:
+            watched.unshared_origins.add(origin)
+        watched.origins.add(origin)
     # A restart makes the replica forget that it has strayed, so the sentinel remembers it.
     instance.has_strayed = information.has_strayed or (instance.has_strayed and not is_holder)
     instance.origin = information.origin

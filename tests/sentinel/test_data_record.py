@@ -1323,19 +1323,30 @@ async def test_the_files_of_another_synchronous_shard_do_not_count(site):
     assert replica.figure("replica_has_data") == "0"
 
 
-@pytest.mark.parametrize("settings", [{}, LOG, {**LOG, "aof_use_rdb_preamble": "no"}], ids=["rdb", "log", "plain log"])
-async def test_a_replica_that_alone_has_min_sync_replicas_counts_after_a_restart(site, settings):
+async def test_a_replica_that_was_away_when_its_primary_began_a_group_is_not_promoted(site):
     primary = await site.start(**LOG)
-    replica = await site.start_replica(primary, min_sync_replicas=1, **settings)
-    await primary.run("SET k v", "WAIT 1 0")
+    away, _ = [await site.start_replica(primary, min_sync_replicas=1, **LOG) for _ in range(2)]
+    await primary.run("SET k v", "WAIT 2 0")
     await site.sleep(1)
+    await away.stop()
+    await primary.run("CONFIG SET min-sync-replicas 1")
+    await primary.repeat("SET k acknowledged", "OK")
     primary.kill()
-    for command in ("SAVE", "BGREWRITEAOF" if settings else "SAVE"):
-        await replica.run(command)
-        await site.sleep(1)
-        await restart(replica)
-        assert replica.figure("replica_has_data") == "1"
-    await replica.run("REPLICAOF NO ONE")
+    await away.boot()
+    assert "set min-sync-replicas to 0" in str(await away.reply("REPLICAOF NO ONE"))
+
+
+async def test_the_remedy_promotes_a_restarted_replica_that_alone_has_min_sync_replicas(site):
+    primary = await site.start(**LOG)
+    replica = await site.start_replica(primary, min_sync_replicas=1, **LOG)
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    primary.stall(100)
+    await restart(replica)
+    await lists(sentinel, "sentinel_cannot_fail_over", "CONFIG SET min-sync-replicas 0")
+    await replica.run("CONFIG SET min-sync-replicas 0")
+    await replica.shows(60, role="master")
+    await replica.repeat("GET k", "b'v'")
 
 
 @pytest.mark.parametrize("needed", [0, 1], ids=["an asynchronous replica", "a member"])
@@ -1422,3 +1433,94 @@ async def test_data_that_only_the_former_primary_has_had_is_not_that_of_its_succ
     new.kill()
     await site.sleep(30)
     assert not old.is_primary
+
+
+@pytest.mark.medium
+async def test_a_replica_outside_of_the_cluster_does_not_make_other_data_that_of_the_shard(site):
+    _, _, old, new = await site.start_cluster(0, 0, 1)
+    for each in (new, old):
+        each.kill()
+    await old.boot()
+    await old.repeat("SET a other", "OK")
+    await site.start_replica(old, cluster_enabled="no")
+    await old.run("SET a more", "WAIT 1 0")
+    assert old.figure("replica_has_data") == "0"
+    await new.boot()
+    await old.shows(30, replica_has_data="1")
+
+
+async def test_a_sentinel_forgets_the_wrong_files_of_a_primary_that_has_its_own_again(site):
+    stranger, _ = await start_pair(site)
+    await stranger.run("SET other 1", "SAVE")
+    primary, replica = await start_pair(site)
+    await primary.run("SET k v", "WAIT 1 0", "SAVE")
+    sentinel = await site.start_sentinel(primary)
+    await sentinel.run("SENTINEL SET m down-after-milliseconds 10000")
+    own = (primary.folder / "dump.rdb").read_bytes()
+    replica.kill()
+    for data in ((stranger.folder / "dump.rdb").read_bytes(), own):
+        primary.kill()
+        (primary.folder / "dump.rdb").write_bytes(data)
+        await primary.boot(repl_diskless_sync="yes", repl_diskless_sync_delay=1000)
+        await site.sleep(11)
+    shutil.copy(stranger.folder / "dump.rdb", replica.folder)
+    await replica.boot()
+    await site.sleep(11)
+    await sentinel.repeat("SENTINEL CKQUORUM m", ".*NOGOODSLAVE.*other data now.*", within_s=15)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("command", ["PING", "BGREWRITEAOF"])
+async def test_the_log_of_a_cluster_primary_keeps_its_offset_above_that_of_an_absent_replica(site, command):
+    _, _, primary, stale, current = await site.start_cluster(0, 0, 2, **LOG)
+    await primary.run(f"SET a {'v' * 9999}", "DEL a", "WAIT 2 0")
+    stale.stall(20)
+    current.kill()
+    await restart(primary, command)
+    await current.boot()
+    await current.shows(30, master_link_status="up")
+    await primary.repeat(f"SET a {'w' * 99}", "OK")
+    await primary.run("WAIT 1 0")
+    assert int(current.figure("slave_repl_offset")) > int(stale.figure("slave_repl_offset")) > 9999
+
+
+async def test_a_successor_without_an_origin_ends_the_trust_in_the_wrong_files_of_the_primary(site):
+    stranger, _ = await start_pair(site)
+    await stranger.run("SET other 1", "SAVE")
+    old, new = await start_pair(site)
+    await old.run("SET k v", "WAIT 1 0")
+    await new.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 1000")
+    new.engine.role.replication.history.origin = b""  # as if its data had come through a Redis
+    sentinel = await site.start_sentinel(old)
+    old.kill()
+    shutil.copy(stranger.folder / "dump.rdb", old.folder)
+    await old.boot(repl_diskless_sync="yes", repl_diskless_sync_delay=1000)
+    await site.until(lambda: "+reboot master" in sentinel.log(), within_s=30)
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log(), within_s=60)
+    await old.boot()
+    await old.shows(30, master_host=new.host)
+    await sentinel.repeat("SENTINEL CKQUORUM m", ".*NOGOODSLAVE.*other data now.*", within_s=15)
+
+
+async def test_data_that_has_come_from_redis_gets_an_origin_with_the_next_full_sync(site):
+    primary, _ = await start_pair(site)
+    primary.engine.role.replication.history.origin = b""
+    replica = await site.start_replica(primary)
+    assert replica.figure("replica_data_origin") == primary.figure("replica_data_origin") != ""
+
+
+async def test_other_files_do_not_count_on_a_known_replica_of_data_without_an_origin(site):
+    stranger, _ = await start_pair(site)
+    await stranger.run("SET other 1", "SAVE")
+    primary, replica = await start_pair(site)
+    await primary.run("SET k v", "WAIT 1 0", "CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 1000")
+    for each in (primary, replica):
+        each.engine.role.replication.history.origin = b""
+    sentinel = await site.start_sentinel(primary)
+    for each in (replica, primary):
+        each.kill()
+    shutil.copy(stranger.folder / "dump.rdb", replica.folder)
+    await replica.boot()
+    await site.sleep(10)
+    assert "no-good-slave" in sentinel.log() and not replica.is_primary

@@ -116,7 +116,6 @@ class SyncGroup:
         self.engine = engine = self.primary.engine
         self.history = self.primary.history
         self.ledger = Ledger(engine, self.history, storage, roles.node_id)
-        self.ledger.has_followed = self.link.is_up()
         self.barrier = ReplyBarrier(
             self._ticket, self._ask_replicas, lambda call: engine.time.call_later(0, call), engine.stats.count_error
         )
@@ -173,13 +172,12 @@ class SyncGroup:
             self.ledger.left_group = self.ledger.group
         self.ledger.join(0, 0)
         self.ledger.save()
-        self.ledger.has_followed = False
+        self.member_link.has_followed = False
 
     def tick(self) -> None:
         now_ms = self.primary.now_ms()
         if self.engine.admission.gates & GATE_BUSY:
             return
-        self.ledger.mark_outside()
         self.barrier.expire(now_ms, self.engine.config.int("sync-replication-timeout"))
         if self.commits is not None:
             self.commits.tick()
@@ -328,7 +326,7 @@ class SyncGroup:
         ledger = self.ledger
         if ledger.is_founding:
             ledger.join(0, 0)  # nobody has joined the group that we founded
-            ledger.has_followed = False
+            self.member_link.has_followed = False
         elif ledger.group:
             ledger.is_unrivalled = False
             ledger.save()
@@ -374,7 +372,7 @@ class SyncGroup:
         """Whether this replica has had the data of its primary's group, or knows the members that have it."""
         ledger = self.ledger
         if not ledger.group:
-            return ledger.has_followed
+            return self.member_link.has_followed
         if self.takeover is not None and self.takeover.phase == Phase.READY:
             return True
         if self.member_link.is_changing_shard():

@@ -27,9 +27,6 @@ full synchronisation.
 
 Since the position of `written`, the server has written everything to its log before acknowledging it, without a sync.
 If only the process has ended and the operating system has the same boot ID, that log is *intact*.
-
-A replica whose primary has no group has no state file.  Its data has the position `OUTSIDE`, so that a restart can tell
-it from a member that has lost that file, and from a new server with any other data.
 """
 
 from __future__ import annotations
@@ -61,7 +58,6 @@ DAMAGED: Final = "The state file of min-sync-replicas is damaged; without it thi
 MAX_REMEMBERED: Final = 64
 #: So much of the stream after the last change of data is kept over a shutdown, for replicas that have missed it.
 TAIL_BYTES: Final = 4096
-OUTSIDE: Final = b"000000:0:0"
 _RESUME: Final = re.compile(rb"([0-9a-f]{40}) ([0-9]{1,19}) ([0-9]{1,10}) ((?:[0-9a-f]{2})*)\Z")
 
 
@@ -90,8 +86,6 @@ class Ledger:
         self.is_leaving = False
         #: We have begun this group, and it has no roster yet.  Nothing is promised, so only a shutdown saves that.
         self.is_founding = False
-        #: Whether we have had the data of some primary since the directive was set, and have not given it up.
-        self.has_followed = False
         #: The group that the loaded data belongs to, with or without a state file.
         self.loaded_group = 0
         #: The group that we have left on purpose; its members cannot call us back.
@@ -179,15 +173,6 @@ class Ledger:
         self._logged, self._written = logged, written
         return self.save()
 
-    def mark_outside(self) -> None:
-        """Record in the log that we follow a primary without a group, if that is so."""
-        log, line = self.engine.replying.log_buffer, position_line(OUTSIDE)
-        if self._is_outside() and log is not None and line not in log.annotations.values():
-            log.annotate(line)
-
-    def _is_outside(self) -> bool:
-        return self.has_followed and not self.group
-
     def _write_out(self, log: LogBuffer) -> bool:
         """Write the log now, not at the end of the turn; return whether a new process would find all of it."""
         if log.is_behind():
@@ -195,8 +180,6 @@ class Ledger:
         return not log.is_behind() and log.durable() >= 0 and not disk_refuses_writes(self.engine.admission)
 
     def aux_fields(self) -> list[tuple[bytes, bytes]]:
-        if self._is_outside():
-            return [(POSITION_FIELD, OUTSIDE)]
         position = self.position()
         return [] if position is None else [(POSITION_FIELD, self._text_of(position))]
 
@@ -288,7 +271,6 @@ class Ledger:
 
         text = self.storage.load_state() or (self.storage.adopt_state(is_ours) if self.loaded_group else b"")
         if not text:
-            self.has_followed = loaded_position == OUTSIDE and self.history.has_data
             return -1
         values = _values_of(text)
         self._read(values)

@@ -85,6 +85,8 @@ class MemberLink(LinkGuard):
         self.barrier = barrier
         #: Our term as a candidate while the link fetches a witness's data; otherwise 0.
         self.fetches_for = 0
+        #: Whether we have had the data of some primary since the start, and have not given it up.
+        self.has_followed = link.is_up()
         #: Whether we were told to follow the present address, and have not yet had data from there.
         self.is_sent = False
         self._keeps_data = False
@@ -162,7 +164,7 @@ class MemberLink(LinkGuard):
         return "" if ledger.promise(reign.term if reign else 0) else "our state cannot be saved"
 
     def synchronised(self, *, is_full: bool) -> None:
-        self.ledger.has_followed = True
+        self.has_followed = True
         self.ledger.forget_loaded()
         if self.fetches_for:
             self._needed = -1
