@@ -117,8 +117,7 @@ class Primary(SyncHost):
             raise ReplyError(BEHIND)
         if replication_id != b"?" and self._continue_stream(replica, replication_id, offset):
             return
-        if not self.replicas:
-            history.outrun(offset)
+        history.outrun(offset)
         self.begin_full(replica)
 
     def begin_full(self, replica: Replica) -> None:

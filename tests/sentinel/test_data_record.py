@@ -1380,16 +1380,19 @@ async def test_other_files_do_not_become_those_of_the_shard_by_a_snapshot(site, 
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("settings", [{}, LOG], ids=["older snapshot", "log"])
-async def test_a_cluster_replica_that_has_missed_the_restart_of_its_primary_ranks_last(site, settings):
+@pytest.mark.parametrize("files", ["none", "older snapshot", "log"])
+async def test_a_replica_that_has_missed_a_restart_ranks_last_only_if_the_primary_has_kept_its_writes(site, files):
+    settings = LOG if files == "log" else {}
     _, _, primary, stale, current = await site.start_cluster(0, 0, 2, **settings)
-    await primary.run("SAVE", f"SET a {'v' * 9999}", "WAIT 2 0")
+    await primary.run("PING" if files == "none" else "SAVE", f"SET a {'v' * 9999}", "WAIT 2 0")
     stale.stall(20)
     await restart(primary)
+    await primary.shows(30, connected_slaves="1")
     await current.shows(30, master_link_status="up", master_replid=primary.figure("master_replid"))
     await primary.repeat("SET a new", "OK")
     await primary.run("WAIT 1 0")
-    assert int(current.figure("slave_repl_offset")) > int(stale.figure("slave_repl_offset")) > 9999
+    is_ahead = int(current.figure("slave_repl_offset")) > int(stale.figure("slave_repl_offset"))
+    assert is_ahead == (files == "log")
 
 
 @pytest.mark.medium
