@@ -40,6 +40,8 @@ class Room:
         self.short_s = self._full_s = -1.0
         #: When it last evicted each key.
         self.evicted_s: dict[tuple[int, bytes], float] = {}
+        #: For each count of evictions: whether the data was above maxdisk when that count was last seen.
+        self._was_over: dict[int, bool] = {}
         #: The values that have grown although each was above maxmemory alone.
         self._oversized: Counter = Counter()
         self._is_adding = self._may_use_reserve = False
@@ -112,6 +114,8 @@ class Room:
     def watch(self) -> None:
         """Call this before each command and after each turn."""
         self._client_bytes = max(self._client_bytes, self.engine.clients.memory.total)
+        if maxdisk := self.engine.config.int("maxdisk"):
+            self._was_over[self.engine.keyspace.statistics.evicted] = self.machine.store().account.on_disk() > maxdisk
         self._is_adding = False
         self._watch_folder()
         if self._changes != self.engine.effects.dirty:
@@ -154,7 +158,9 @@ class Room:
                 self.world.fail(f"{self.machine} evicts {key} against the policy {policy}", key)
             self.world.reach(f"{policy} evicts a key")
             largest = max(largest, database.table.memory_of(key))
-        if not self._is_short(3 * largest, evicted_bytes=largest):
+        # A module that hears of the eviction may change a value with pages, whose estimate then drops for a while.
+        was_over = self._was_over.get(self.engine.keyspace.statistics.evicted - 1)
+        if not was_over and not self._is_short(3 * largest, evicted_bytes=largest):
             self.world.fail(f"{self.machine} evicts more than it must: {len(places)} keys, {places[:3]}", places[0][1])
 
     def check_script(self, earlier: list, command, session) -> None:
