@@ -102,7 +102,7 @@ class KeyUsage:
             return LFU_START
         counter = stamp & 255
         idle_minutes = self._minute() - (stamp >> 8)
-        if idle_minutes != 0 and self.decay_minutes > 0:
+        if idle_minutes > 0 and self.decay_minutes > 0:  # the clock may have been set back
             counter -= idle_minutes // self.decay_minutes
         return max(counter, 0)
 

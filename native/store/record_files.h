@@ -53,10 +53,10 @@ put_stamp(unsigned char *at, const StampRules *rules, int64_t stamp)
         *at++ = RDB_IDLE;
         return put_length(at, idle_ms < 0 ? 0 : idle_ms / 1000);
     }
-    if (stamp >= 0 && rules->decay_minutes > 0)
+    if (stamp >= 0 && rules->decay_minutes > 0 && rules->now_ms / 60000 > stamp / 256)
         counter -= (rules->now_ms / 60000 - stamp / 256) / rules->decay_minutes;
     *at++ = RDB_FREQUENCY;
-    *at++ = (unsigned char)(counter < 0 ? 0 : counter > 255 ? 255 : counter);
+    *at++ = (unsigned char)(counter < 0 ? 0 : counter);
     return at;
 }
 

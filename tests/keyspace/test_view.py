@@ -354,3 +354,18 @@ def test_snapshots_equal_blocking_saves_under_random_commands_of_all_families(se
     for each in running:
         each.check()
     assert_no_trace(server)
+
+
+@pytest.mark.parametrize("cause", ["a new policy", "a step of the clock"])
+def test_a_stamp_from_the_future_gives_a_valid_frequency(cause: str) -> None:
+    server = new_server()
+    client = server.connect()
+    run_all(client, ["CONFIG SET maxmemory-policy allkeys-lfu", "SADD k a", "SET plain v"])
+    if cause == "a step of the clock":
+        server.set_wall_ms(server.wall_ms() - 86_400_000)
+        assert client.call(b"OBJECT", b"FREQ", b"k") == b":5\r\n"
+    snapshot = Stepped(server)
+    if cause == "a new policy":
+        run_all(client, ["CONFIG SET maxmemory-policy allkeys-lru", "SCARD k"])
+    run_all(client, ["SADD k b"])
+    snapshot.check()

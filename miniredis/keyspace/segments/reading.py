@@ -214,7 +214,7 @@ class StoredKeys:
             counts, now_ms, _, decay_minutes = self._rules
             if counts:
                 decay = (now_ms // 60000 - (entry.stamp >> 8)) // decay_minutes if decay_minutes > 0 else 0
-                frequency = min(max((entry.stamp & 255) - decay, 0), 255)
+                frequency = max((entry.stamp & 255) - max(decay, 0), 0)
             else:
                 idle_s = max(now_ms - entry.stamp, 0) // 1000
         code = entry.kind.code
