@@ -83,13 +83,14 @@ class Cluster(LocalNode):
         engine.config.follow(["cluster-slot-stats-enabled"], self.usage.take_config)
         world.routes_changed()
         add_figures(self, self.migrations)
+        self._replica_offsets: dict[bytes, int] = {}
         if engine.role.replication is not None:
             engine.role.replication.cluster_node_id = lambda: self.view.myself.id
             engine.role.replication.cluster_primary_id = lambda: self.view.myself.head().id
             engine.role.replication.cluster_shard_ids = self._shard_ids
             engine.role.replication.adopted_files = self.view.adopted_files
             engine.role.replication.adopt_files = self._adopt_files
-            engine.role.replication.is_cluster_peer = self._is_peer
+            engine.role.replication.has_node_as_replica = self._has_node_as_replica
             engine.role.replication.is_spare_node = lambda: not self.view.myself.slots
 
     def begin(self) -> None:
@@ -103,8 +104,12 @@ class Cluster(LocalNode):
     def _shard_ids(self) -> list[bytes]:
         return [self.view.myself.shard_id, self.view.myself.head().shard_id]
 
-    def _is_peer(self, ip: bytes, port: int) -> bool:
-        return any(node.ip == ip and port in (node.port, node.tls_port) for node in self.view.peers())
+    def _has_node_as_replica(self, ip: bytes, port: int) -> bool:
+        """A node may announce another address than it connects from.  Then only its offset on the bus can show it."""
+        before, own = self._replica_offsets, self.world.offset()
+        self._replica_offsets = now = {node.id: node.offset for node in self.view.myself.replicas}
+        has_grown = any(0 < before.get(node_id, 0) < offset <= own for node_id, offset in now.items())
+        return has_grown or any(node.ip == ip and port in (node.port, node.tls_port) for node in self.view.peers())
 
     def _adopt_files(self, mark: bytes) -> None:
         self.view.adopted_files = mark

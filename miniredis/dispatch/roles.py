@@ -70,8 +70,8 @@ class Replication:
         #: The mark of foreign files whose data a cluster node has made that of its shard, and how it saves a new one.
         self.adopted_files: bytes = b""
         self.adopt_files: Callable[[bytes], None] = lambda _: None
-        #: Returns whether another node of the cluster has this IP address and client port.
-        self.is_cluster_peer: Callable[[bytes, int], bool] = lambda _ip, _port: False
+        #: Returns whether a node of the cluster gets our stream, given the IP address and port of a replica.
+        self.has_node_as_replica: Callable[[bytes, int], bool] = lambda _ip, _port: False
         #: Returns whether this server is a cluster node without slots.
         self.is_spare_node: Callable[[], bool] = lambda: False
 

@@ -213,10 +213,10 @@ class Primary(SyncHost):
 
     # -- acknowledgements
 
-    def _is_cluster_node(self, replica: Replica) -> bool:
+    def _is_copied_by_node(self, replica: Replica) -> bool:
         """A node names the ID that it follows, unless it is a Redis or in a synchronous group."""
         replication = self.engine.role.replication
-        is_known = replication is not None and replication.is_cluster_peer(replica.host(), replica.announced_port)
+        is_known = replication is not None and replication.has_node_as_replica(replica.host(), replica.announced_port)
         return is_known or replica.followed_id != b"" or replica.member_id != b""
 
     def acknowledge(self, replica: Replica, offset: int, synced: int) -> None:
@@ -224,9 +224,9 @@ class Primary(SyncHost):
         replica.heard_ms = now_ms
         if not replica.has_acked:
             replica.has_acked = True
-            if not self.engine.role.is_replica and self._is_cluster_node(replica):
-                self.history.note_received()
             self.engine.problems.remove(OLD_REPLICA, replica.name())
+        if self.history.foreign_record and not self.engine.role.is_replica and self._is_copied_by_node(replica):
+            self.history.note_received()
         replica.acked_offset = max(replica.acked_offset, offset)
         if synced >= 0:
             replica.synced_offset = max(replica.synced_offset, synced)

@@ -284,7 +284,7 @@ class Instance:
         #: Of a primary: the origins of the data that it has served, also before restarts and failovers.  Its replicas
         #: tell them too, so they are known even if the primary has ended before it was asked.
         self.origins: set[bytes] = set()
-        #: Those of them that the primary has had after others, and no replica has copied, as of a wrong volume.
+        #: The later ones of these that no replica has copied, such as that of a wrong volume.
         self.unshared_origins: set[bytes] = set()
         #: Of a primary: the addresses at which this sentinel has seen its data.  They outlast failovers.
         self.holders: set[str] = set()

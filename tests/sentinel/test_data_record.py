@@ -1527,3 +1527,17 @@ async def test_other_files_do_not_count_on_a_known_replica_of_data_without_an_or
     await replica.boot()
     await site.sleep(10)
     assert "no-good-slave" in sentinel.log() and not replica.is_primary
+
+
+@pytest.mark.medium
+async def test_a_replica_that_is_known_only_by_its_growing_offset_makes_data_that_of_the_shard(site):
+    _, _, old, new = await site.start_cluster(0, 0, 1)
+    for each in (new, old):
+        each.kill()
+    await old.boot(repl_diskless_sync="yes", repl_diskless_sync_delay=2)
+    await new.boot(replica_announce_port=7777)
+    await old.shows(30, connected_slaves="1")
+    old.engine.role.replication.primary.replicas[0].followed_id = b""  # Redis does not name the node that it follows
+    await new.shows(30, master_link_status="up")
+    assert old.figure("replica_has_data") == "0"
+    await old.shows(30, replica_has_data="1")
