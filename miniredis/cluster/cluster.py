@@ -109,7 +109,8 @@ class Cluster(LocalNode):
         before, own = self._replica_offsets, self.world.offset()
         self._replica_offsets = now = {node.id: node.offset for node in self.view.myself.replicas}
         has_grown = any(0 < before.get(node_id, 0) < offset <= own for node_id, offset in now.items())
-        return has_grown or any(node.ip == ip and port in (node.port, node.tls_port) for node in self.view.peers())
+        is_known = any(node.ip == ip and port in (node.port, node.tls_port) for node in self.view.peers())
+        return is_known or has_grown or (own > 1 and own in now.values())
 
     def _adopt_files(self, mark: bytes) -> None:
         self.view.adopted_files = mark

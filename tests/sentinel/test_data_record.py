@@ -1530,8 +1530,9 @@ async def test_other_files_do_not_count_on_a_known_replica_of_data_without_an_or
 
 
 @pytest.mark.medium
-async def test_a_replica_that_is_known_only_by_its_growing_offset_makes_data_that_of_the_shard(site):
-    _, _, old, new = await site.start_cluster(0, 0, 1)
+@pytest.mark.parametrize("ping_s", [1, 1000], ids=["growing", "equal"])
+async def test_a_replica_that_is_known_only_by_its_offset_makes_data_that_of_the_shard(site, ping_s):
+    _, _, old, new = await site.start_cluster(0, 0, 1, repl_ping_replica_period=ping_s, repl_timeout=2000)
     for each in (new, old):
         each.kill()
     await old.boot(repl_diskless_sync="yes", repl_diskless_sync_delay=2)
@@ -1540,4 +1541,5 @@ async def test_a_replica_that_is_known_only_by_its_growing_offset_makes_data_tha
     old.engine.role.replication.primary.replicas[0].followed_id = b""  # Redis does not name the node that it follows
     await new.shows(30, master_link_status="up")
     assert old.figure("replica_has_data") == "0"
+    await old.repeat("SET a v", "OK")
     await old.shows(30, replica_has_data="1")
