@@ -116,7 +116,8 @@ class Startup:
             engine.role.replication.take_origin(loading.aux)
         elif engine.role.replication is not None:
             engine.role.replication.take_logged_position(loading.sync_position)
-            engine.role.logged_offset = (parse_int64(loading.aux.get(b"repl-offset", b"")) or 0) + loading.total_bytes
+            base_offset = parse_int64(loading.aux.get(b"repl-offset", b"")) or 0
+            engine.role.logged_offset = base_offset + sum(file.size for file in loading.files[1:])
         if loading.files:
             seconds = (engine.time.wall_ms() - loading.began_ms) / 1000
             source = "append only file" if loading.files[0].is_log else "disk"

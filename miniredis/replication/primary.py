@@ -117,7 +117,6 @@ class Primary(SyncHost):
             raise ReplyError(BEHIND)
         if replication_id != b"?" and self._continue_stream(replica, replication_id, offset):
             return
-        history.outrun(offset)
         self.begin_full(replica)
 
     def begin_full(self, replica: Replica) -> None:
@@ -127,6 +126,7 @@ class Primary(SyncHost):
         if not self.replicas and self.history.backlog is None and not self.engine.role.is_replica:
             # Without a backlog, writes were not counted, so the old ID and offset must not be used again.
             self.history.begin_new()
+            self.history.take_logged_offset()
         if not replica.wants_snapshot_only and not self.engine.role.is_replica:
             self.history.name_data()
         self.history.open_backlog()

@@ -1380,11 +1380,15 @@ async def test_other_files_do_not_become_those_of_the_shard_by_a_snapshot(site, 
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("files", ["none", "older snapshot", "log"])
+@pytest.mark.parametrize("files", ["none", "older snapshot", "older log", "log"])
 async def test_a_replica_that_has_missed_a_restart_ranks_last_only_if_the_primary_has_kept_its_writes(site, files):
-    settings = LOG if files == "log" else {}
+    settings = LOG if "log" in files else {}
     _, _, primary, stale, current = await site.start_cluster(0, 0, 2, **settings)
-    await primary.run("PING" if files == "none" else "SAVE", f"SET a {'v' * 9999}", "WAIT 2 0")
+    if files == "older log":
+        await primary.run("SET a old")
+        await site.sleep(1)
+        await primary.run("CONFIG SET appendonly no")
+    await primary.run("SAVE" if files == "older snapshot" else "PING", f"SET a {'v' * 9999}", "WAIT 2 0")
     stale.stall(20)
     await restart(primary)
     await primary.shows(30, connected_slaves="1")
@@ -1543,3 +1547,16 @@ async def test_a_replica_that_is_known_only_by_its_offset_makes_data_that_of_the
     assert old.figure("replica_has_data") == "0"
     await old.repeat("SET a v", "OK")
     await old.shows(30, replica_has_data="1")
+
+
+@pytest.mark.medium
+async def test_a_copy_for_a_backup_does_not_make_a_restarted_primary_forget_its_offset(site):
+    _, _, primary, replica = await site.start_cluster(0, 0, 1, **LOG)
+    await primary.run(f"SET a {'v' * 9999}", "WAIT 1 0")
+    replica.kill()
+    await restart(primary)
+    backup = await primary.connect("PING")
+    backup.stop_reading()
+    backup.send("SYNC")
+    await site.sleep(0.5)
+    assert int(primary.figure("master_repl_offset")) > 9999
