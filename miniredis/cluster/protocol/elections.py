@@ -146,6 +146,7 @@ class Election:
             or not (primary.slots or world.has_slot_record())
         ):
             self.obstacle, self._yields_since_ms = Obstacle.NONE, 0
+            self.restart()  # or a sibling with less data would stand first at the next failure
             return Action.NONE
         now_ms = world.now_ms()
         timeout_ms = max(settings.node_timeout_ms * 2, MIN_ELECTION_MS)

@@ -156,6 +156,19 @@ def test_a_candidate_waits_for_each_sibling_with_more_data():
         assert election.step(False) == Action.ASK
 
 
+def test_a_lost_election_does_not_delay_the_one_after_the_next_failure():
+    scene = Scene("candidate")
+    election = Election(scene)
+    assert election.step(False) == Action.ANNOUNCE
+    scene.now += DELAY
+    assert election.step(False) == Action.ASK
+    scene.failed.flags &= ~FAIL
+    assert election.step(False) == Action.NONE
+    scene.failed.flags |= FAIL
+    scene.now += TIMEOUT
+    assert election.step(False) == Action.ANNOUNCE
+
+
 def test_a_candidate_wins_with_a_quorum_of_its_epoch_in_time():
     scene = Scene("candidate")
     election, vote = Election(scene), Stub(current_epoch=EPOCH + 1)
