@@ -503,8 +503,8 @@ async def test_a_new_node_may_not_be_told_the_indexes(site):
     [node], new = await site.start_cluster(0), await site.start(**NODE)
     await node.repeat(CREATE_INDEX)
     await new.run("ACL SETUSER default -@search -replconf", f"CLUSTER MEET {node.host} 6379")
-    await lists(node, "index_definitions_refused", "+@search")
-    await new.run("ACL SETUSER default +@search +replconf")
+    await lists(node, "index_definitions_refused", "+replconf")
+    await new.run("ACL SETUSER default +replconf")
 
 
 @ends_healthy

@@ -14,7 +14,7 @@ from twisted.python.failure import Failure
 
 from miniredis.cluster.host import EngineEnvironment
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
-from miniredis.cluster.migration.node_login import NodeLogin, check_login
+from miniredis.cluster.migration.node_login import NodeLogin, check_login, lacks_node_rights
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.shares import COLLECT, SHARE
 from miniredis.dispatch.environment import DelayedCall
@@ -159,6 +159,8 @@ class SharedLink:
             self._tickets[reply] = request
             self._replies.send([command, COLLECT, self._mailbox], self._collected)
         elif self._patience.pop(request, None) is not None:
+            if lacks_node_rights(reply) and not self._patience:
+                self.close(NotSent())
             request.callback(reply)
 
     def _collected(self, reply: object) -> None:

@@ -529,6 +529,15 @@ def test_queries_need_only_the_rights_of_replication_and_leave_no_token_in_logs(
     assert b"node-login" in logs and b"node-token" in logs and not re.search(rb"[0-9a-f]{64}", logs)
 
 
+@pytest.mark.parametrize("query", [b"TS.QUERYINDEX kind=x", b"TS.QUERYLABELS VALUES own", b"FT.SEARCH i * SORTBY n"])
+def test_a_link_whose_login_was_refused_logs_in_again(query):
+    library = library_with_user("+psync +ping")
+    assert library.ask(*query.split(), node=0).startswith(b"-")
+    for node in library.nodes:
+        node.call("ACL", "SETUSER", "nodes", "+replconf")
+    assert library.ask(*query.split(), node=0) == library.expected(*query.split())
+
+
 def test_labels_that_a_node_may_not_read_are_an_error():
     library = library_with_user("+@timeseries +@read ~doc:*")
     assert library.ask(b"TS.QUERYLABELS", b"VALUES", b"own", node=0).startswith(b"-")

@@ -39,7 +39,7 @@ INTERVAL_MS: Final = 1000
 REFUSED_MS: Final = 10_000
 DEFINITIONS_REFUSED: Final = ProblemKind(
     "index_definitions_refused",
-    "Check masteruser and masterauth; that user needs +@search and access to the indexed keys.",
+    "Check masteruser and masterauth; that user needs +psync +replconf +ping.",
     expiry_ms=2 * REFUSED_MS,
 )
 
