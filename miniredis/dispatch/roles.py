@@ -181,6 +181,10 @@ class Replication:
         """Aux fields for an RDB file of the current data: its place in the history, and `lacks_data`."""
         raise NotImplementedError
 
+    def lasting_offset(self) -> int:
+        """The offset for a new base of the log, which outlasts a restart that no replica has followed yet."""
+        return 0
+
     def take_origin(self, aux: dict[bytes, bytes]) -> None:
         """Continue the replication history that the aux fields of an RDB file describe.
 

@@ -65,6 +65,9 @@ POSITION_FIELD: Final = b"sync-position"
 #: `History.has_data` of replication, as 0, 1:ORIGIN[:SHARD] or ?:ID[:SHARD]: an annotation, or an RDB aux field.
 _HAS_DATA_WORD: Final = b"#HASDATA:"
 HAS_DATA_FIELD: Final = b"miniredis-has-data"
+#: The replication offset of the base of a cluster node's log: an annotation, or an RDB aux field.
+_OFFSET_WORD: Final = b"#OFFSET:"
+OFFSET_FIELD: Final = b"repl-offset"
 _TIMESTAMP: Final = re.compile(rb"#TS:([0-9]{1,18})\Z")
 MARK_BEGIN: Final = b"begin"
 MARK_TIME: Final = b"time"
@@ -93,6 +96,10 @@ def position_line(position: bytes) -> bytes:
 
 def has_data_line(record: bytes) -> bytes:
     return _HAS_DATA_WORD + record + b"\r\n"
+
+
+def offset_line(offset: int) -> bytes:
+    return _OFFSET_WORD + b"%d\r\n" % offset
 
 
 def after_line(listed_size: int, size: int) -> bytes:
@@ -154,8 +161,8 @@ class AofReader:
         self.note: bytes = b""
         #: The text of the last position annotation.
         self.sync_position: bytes = b""
-        #: The value of the last annotation on `HAS_DATA_FIELD`.
-        self.has_data: bytes = b""
+        #: The last values of the annotations that stand for aux fields.
+        self.aux: dict[bytes, bytes] = {}
         #: The text is damaged from the next record on; all events returned so far are correct.
         self.is_damaged: bool = False
         self.fault: int = NO_FAULT
@@ -391,7 +398,9 @@ class AofReader:
         if line.startswith(_POSITION_WORD):
             self.sync_position = line[len(_POSITION_WORD) :]
         if line.startswith(_HAS_DATA_WORD):
-            self.has_data = line[len(_HAS_DATA_WORD) :]
+            self.aux[HAS_DATA_FIELD] = line[len(_HAS_DATA_WORD) :]
+        if line.startswith(_OFFSET_WORD):
+            self.aux[OFFSET_FIELD] = line[len(_OFFSET_WORD) :]
         if line.startswith(_CHECKSUM_WORD):
             self._take_checksum(line, end + 2)
             return COVERED

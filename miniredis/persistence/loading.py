@@ -397,8 +397,7 @@ class Loading:
     def _step_log(self, file: LoadedFile, log: AofReader) -> None:
         event = self._replay.run(log, COMMANDS_A_STEP)
         self.sync_position = log.sync_position or self.sync_position
-        if log.has_data:
-            self.aux[aof.HAS_DATA_FIELD] = log.has_data
+        self.aux.update(log.aux)
         if event == aof.NEED_INPUT:
             chunk = self._read_more()
             if chunk:

@@ -15,7 +15,7 @@ from miniredis.data_folder.settings import demand_known_format
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.problems import ProblemKind
-from miniredis.formats.aof import HAS_DATA_FIELD
+from miniredis.formats.aof import HAS_DATA_FIELD, OFFSET_FIELD
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
@@ -116,7 +116,7 @@ class Startup:
             engine.role.replication.take_origin(loading.aux)
         elif engine.role.replication is not None:
             engine.role.replication.take_logged_position(loading.sync_position)
-            base_offset = parse_int64(loading.aux.get(b"repl-offset", b"")) or 0
+            base_offset = parse_int64(loading.aux.get(OFFSET_FIELD, b"")) or 0
             engine.role.logged_offset = base_offset + sum(file.size for file in loading.files[1:])
         if loading.files:
             seconds = (engine.time.wall_ms() - loading.began_ms) / 1000

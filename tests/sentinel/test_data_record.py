@@ -1550,6 +1550,21 @@ async def test_a_replica_that_is_known_only_by_its_offset_makes_data_that_of_the
 
 
 @pytest.mark.medium
+@pytest.mark.parametrize("files", ["rewritten log", "log of commands", "checkpoints"])
+@pytest.mark.parametrize("restarts", [1, 2])
+async def test_each_rewrite_of_a_cluster_primary_keeps_its_offset(site, files, restarts):
+    settings, command = FILES[files]
+    _, _, primary, replica = await site.start_cluster(0, 0, 1, **settings)
+    await primary.run(f"SET a {'v' * 9999}", "DEL a", "WAIT 1 0")
+    replica.kill()
+    for _ in range(restarts):
+        await restart(primary, command)
+    await replica.boot()
+    await replica.shows(30, master_link_status="up")
+    assert 9999 < int(replica.figure("slave_repl_offset")) < 2 * 9999
+
+
+@pytest.mark.medium
 async def test_a_copy_for_a_backup_does_not_make_a_restarted_primary_forget_its_offset(site):
     _, _, primary, replica = await site.start_cluster(0, 0, 1, **LOG)
     await primary.run(f"SET a {'v' * 9999}", "WAIT 1 0")
