@@ -181,9 +181,8 @@ class Replication:
         """Aux fields for an RDB file of the current data: its place in the history, and `lacks_data`."""
         raise NotImplementedError
 
-    def lasting_offset(self) -> int:
-        """The offset for a new base of the log, which outlasts a restart that no replica has followed yet."""
-        return 0
+    def log_offset(self) -> None:
+        """Write the exact replication offset to the append-only file, as the server stops."""
 
     def take_origin(self, aux: dict[bytes, bytes]) -> None:
         """Continue the replication history that the aux fields of an RDB file describe.
@@ -251,7 +250,7 @@ class ServerRole:
         self.is_replica = False
         #: What the loaded files say about `Replication.lacks_data`: 1 if they have the data, 0 if not, or nothing.
         self.loaded_has_data = b""
-        #: An estimate of the replication offset at the end of the loaded log, which does not record it; else 0.
+        #: The replication offset at the end of the loaded log; 0 if that has none.
         self.logged_offset = 0
         #: The replication of this server; None if it does not support it.
         self.replication: Replication | None = None

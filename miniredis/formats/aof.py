@@ -65,9 +65,8 @@ POSITION_FIELD: Final = b"sync-position"
 #: `History.has_data` of replication, as 0, 1:ORIGIN[:SHARD] or ?:ID[:SHARD]: an annotation, or an RDB aux field.
 _HAS_DATA_WORD: Final = b"#HASDATA:"
 HAS_DATA_FIELD: Final = b"miniredis-has-data"
-#: The replication offset of the base of a cluster node's log: an annotation, or an RDB aux field.
-_OFFSET_WORD: Final = b"#OFFSET:"
-OFFSET_FIELD: Final = b"repl-offset"
+#: The replication offset after the commands before this annotation.
+_OFFSET: Final = re.compile(rb"#OFFSET:([0-9]{1,18})\Z")
 _TIMESTAMP: Final = re.compile(rb"#TS:([0-9]{1,18})\Z")
 MARK_BEGIN: Final = b"begin"
 MARK_TIME: Final = b"time"
@@ -99,7 +98,7 @@ def has_data_line(record: bytes) -> bytes:
 
 
 def offset_line(offset: int) -> bytes:
-    return _OFFSET_WORD + b"%d\r\n" % offset
+    return b"#OFFSET:%d\r\n" % offset
 
 
 def after_line(listed_size: int, size: int) -> bytes:
@@ -161,8 +160,11 @@ class AofReader:
         self.note: bytes = b""
         #: The text of the last position annotation.
         self.sync_position: bytes = b""
-        #: The last values of the annotations that stand for aux fields.
-        self.aux: dict[bytes, bytes] = {}
+        #: The value of the last annotation on `HAS_DATA_FIELD`.
+        self.has_data: bytes = b""
+        #: The last replication offset that was annotated, or -1; and the place in the file after that annotation.
+        self.stream_offset: int = -1
+        self.stream_offset_at: int = 0
         #: The text is damaged from the next record on; all events returned so far are correct.
         self.is_damaged: bool = False
         self.fault: int = NO_FAULT
@@ -398,9 +400,10 @@ class AofReader:
         if line.startswith(_POSITION_WORD):
             self.sync_position = line[len(_POSITION_WORD) :]
         if line.startswith(_HAS_DATA_WORD):
-            self.aux[HAS_DATA_FIELD] = line[len(_HAS_DATA_WORD) :]
-        if line.startswith(_OFFSET_WORD):
-            self.aux[OFFSET_FIELD] = line[len(_OFFSET_WORD) :]
+            self.has_data = line[len(_HAS_DATA_WORD) :]
+        found = _OFFSET.match(line)
+        if found is not None:
+            self.stream_offset, self.stream_offset_at = int(found[1]), self._base + end + 2
         if line.startswith(_CHECKSUM_WORD):
             self._take_checksum(line, end + 2)
             return COVERED

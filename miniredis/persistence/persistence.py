@@ -300,6 +300,8 @@ class Persistence:
         if self.startup.loading is not None:
             self.startup.loading.close()
             return True
+        if self.engine.role.replication is not None:
+            self.engine.role.replication.log_offset()
         is_whole = self._close_gap()
         is_logged = self._flush_log() and is_whole
         if not self._is_data_whole():

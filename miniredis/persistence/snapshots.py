@@ -18,7 +18,7 @@ from miniredis.data_folder.disk import Disk, InThread
 from miniredis.data_folder.log_lock import is_locked
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import ProblemKind
-from miniredis.formats.aof import HAS_DATA_FIELD, OFFSET_FIELD, offset_line, timestamp_line
+from miniredis.formats.aof import HAS_DATA_FIELD
 from miniredis.formats.rdb_versions import FORMS, server_name
 from miniredis.keyspace.snapshot import FormWriter
 from miniredis.keyspace.snapshot_forms import CommandForm, Form, RdbForm, snapshot_version
@@ -96,7 +96,6 @@ class Snapshots:
         """Aux fields that describe the origin of the file."""
         replication = self.engine.role.replication
         origin = replication.snapshot_origin() if replication is not None else []
-        offset = self._base_offset() if is_log_base else 0
         return [
             (b"redis-ver", REDIS_VERSION.encode()),
             (b"redis-bits", b"64"),
@@ -106,13 +105,7 @@ class Snapshots:
             *([(LOG_STATE, self._log_state)] if self._log_state and not is_log_base else []),
             # The place of the data in the stream, except in the base of a log, which is not all of the data.
             *[field for field in origin if (self._has_offset and not is_log_base) or field[0] == HAS_DATA_FIELD],
-            *([(OFFSET_FIELD, b"%d" % offset)] if offset else []),
         ]
-
-    def _base_offset(self) -> int:
-        """What a cluster node adds to the size of its log to estimate its offset after a restart; else 0."""
-        role = self.engine.role
-        return role.replication.lasting_offset() if role.replication is not None and role.mode == b"cluster" else 0
 
     def sync_every(self, is_log_base: bool) -> int:
         piecewise = "aof-rewrite-incremental-fsync" if is_log_base else "rdb-save-incremental-fsync"
@@ -121,10 +114,8 @@ class Snapshots:
     def _form(self, is_log_base: bool) -> Form:
         config, keyspace, functions = self.engine.config, self.engine.keyspace, self.functions.sources()
         if is_log_base and not config.flag("aof-use-rdb-preamble"):
-            notes = timestamp_line(keyspace.now_ms // 1000) if config.flag("aof-timestamp-enabled") else b""
-            if offset := self._base_offset():
-                notes += offset_line(offset)
-            return CommandForm(keyspace, functions, notes, config.flag("aof-checksum"))
+            now_s = keyspace.now_ms // 1000 if config.flag("aof-timestamp-enabled") else -1
+            return CommandForm(keyspace, functions, now_s, config.flag("aof-checksum"))
         version, compress = FORMS[config.text("rdb-format")], config.flag("rdbcompression")
         return RdbForm(keyspace, self.aux(is_log_base), functions, version, compress, config.flag("rdbchecksum"))
 

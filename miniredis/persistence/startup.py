@@ -15,7 +15,7 @@ from miniredis.data_folder.settings import demand_known_format
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.problems import ProblemKind
-from miniredis.formats.aof import HAS_DATA_FIELD, OFFSET_FIELD
+from miniredis.formats.aof import HAS_DATA_FIELD
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
@@ -24,7 +24,6 @@ from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of
 from miniredis.persistence.rewriting import Rewriter
 from miniredis.persistence.set_aside import SetAside
 from miniredis.persistence.start_files import StartFiles
-from miniredis.resp.numbers import parse_int64
 
 NEEDS_LOG: Final = "hot-memory and maxdisk need appendonly yes"
 SHORTENED_LOG: Final = ProblemKind(
@@ -116,8 +115,7 @@ class Startup:
             engine.role.replication.take_origin(loading.aux)
         elif engine.role.replication is not None:
             engine.role.replication.take_logged_position(loading.sync_position)
-            base_offset = parse_int64(loading.aux.get(OFFSET_FIELD, b"")) or 0
-            engine.role.logged_offset = base_offset + sum(file.size for file in loading.files[1:])
+            engine.role.logged_offset = loading.stream_offset
         if loading.files:
             seconds = (engine.time.wall_ms() - loading.began_ms) / 1000
             source = "append only file" if loading.files[0].is_log else "disk"

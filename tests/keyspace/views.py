@@ -99,7 +99,7 @@ class Stepped:
         self._load: Callable[[bytes, int], MemoryServer] = load_commands if as_commands else load_rdb
         if as_commands:
             self.expected = _blocking_commands(server, functions)
-            form: CommandForm | RdbForm = CommandForm(keyspace, functions, b"", checksums=False)
+            form: CommandForm | RdbForm = CommandForm(keyspace, functions, -1, checksums=False)
         else:
             writer = SnapshotWriter(keyspace, compress=False, version=version)
             writer.begin([], functions)

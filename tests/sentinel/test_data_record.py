@@ -1564,6 +1564,58 @@ async def test_each_rewrite_of_a_cluster_primary_keeps_its_offset(site, files, r
     assert 9999 < int(replica.figure("slave_repl_offset")) < 2 * 9999
 
 
+async def start_shard(site, is_cluster, **settings):
+    """A primary, and a replica that is in step."""
+    if is_cluster:
+        return (await site.start_cluster(0, 0, 1, **settings))[2:]
+    primary = await site.start(**settings)
+    return primary, await site.start_replica(primary, **settings)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("is_cluster", [False, True])
+@pytest.mark.parametrize("way", ["stop", "crash", "early write"])
+async def test_a_primary_continues_its_offset_after_a_restart(site, is_cluster, way):
+    primary, replica = await start_shard(site, is_cluster, **LOG)
+    await primary.run(f"PUBLISH c {'v' * 9999}" if way == "stop" else f"SET a {'v' * 9999}", "PING")
+    await site.sleep(1)
+    offset = int(primary.figure("master_repl_offset"))
+    replica.kill()
+    if way == "stop":
+        await primary.stop()
+        await primary.boot()
+    else:
+        await restart(primary)
+    if way == "early write":
+        await primary.repeat(f"SET a {'w' * 9999}", "OK")
+        offset += 9999
+    await replica.boot()
+    await replica.shows(30, master_link_status="up")
+    assert offset - (way != "stop") * 100 <= int(replica.figure("slave_repl_offset")) < offset + 500
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("files", ["log", "log of commands", "checkpoints"])
+async def test_a_cluster_replica_ranks_by_the_offset_of_its_log(site, files):
+    settings, command = FILES[files]
+    primary, replica = await start_shard(site, is_cluster=True, **settings, cluster_replica_no_failover="yes")
+    await primary.run(*[f"SET {{a}}{n} {'v' * 9999}" for n in range(9)], "WAIT 1 0")
+    primary.kill()
+    offset = int(replica.figure("slave_repl_offset"))
+    await restart(replica, command)
+    await site.sleep(0.5)
+    assert abs(int(replica.figure("slave_repl_offset")) - offset) < 300
+
+
+async def test_pings_and_messages_do_not_make_the_log_grow(site):
+    servers = await start_shard(site, is_cluster=False, **LOG)
+    await site.sleep(1)
+    sizes = [each.figure("aof_current_size") for each in servers]
+    await servers[0].run(f"PUBLISH c {'v' * 9999}")
+    await site.sleep(11)
+    assert [each.figure("aof_current_size") for each in servers] == sizes
+
+
 @pytest.mark.medium
 async def test_a_copy_for_a_backup_does_not_make_a_restarted_primary_forget_its_offset(site):
     _, _, primary, replica = await site.start_cluster(0, 0, 1, **LOG)

@@ -8,7 +8,6 @@ that the bus has for it, whether the token is its own, and then gives the connec
 from __future__ import annotations
 
 import hmac
-import re
 from collections.abc import Callable
 from typing import Final
 
@@ -32,8 +31,6 @@ LOGIN_OPTION: Final = b"node-login"
 TOKEN_OPTION: Final = b"node-token"
 NO_NODE: Final = b"The connection is not that of a known node"
 NO_PASSWORD: Final = b"ERR Another node requires a password: set masterauth on this node"
-#: The user of this node lacks a right.  Other NOPERM errors are about the rights of the client.
-_NOT_ALLOWED: Final = re.compile(rb"NOPERM User \S+ has no permissions to run ")
 
 
 def authentication(config: Config) -> list[list[bytes]]:
@@ -60,11 +57,6 @@ def check_login(commands: list[list[bytes]], replies: list[object]) -> ReplyErro
         if NO_NODE in reply.message:
             raise NotSent(reply.message.decode(errors="replace"))
     return None
-
-
-def lacks_node_rights(reply: object) -> bool:
-    """Whether the reply shows a connection without the rights of a node.  Only a new login can give it those."""
-    return isinstance(reply, ReplyError) and _NOT_ALLOWED.match(reply.message) is not None
 
 
 def ask_once(engine: Engine, node: ClusterNode, argv: list[bytes], done: Callable[[object], None]) -> None:

@@ -212,7 +212,7 @@ class Election:
 
     def _leaves_it_to_siblings(self, now_ms: int, timeout_ms: int) -> bool:
         """Whether a sibling has not yet had the time to notice the failure and to win.  Offsets cannot tell which
-        of them has keys, since a restart from a log loses them.
+        of them has keys, since the files of other releases may lack them.
         """
         siblings = self._siblings()
         if not self._yields_since_ms or not all(map(_can_stand, siblings)):

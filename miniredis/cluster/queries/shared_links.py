@@ -14,7 +14,7 @@ from twisted.python.failure import Failure
 
 from miniredis.cluster.host import EngineEnvironment
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
-from miniredis.cluster.migration.node_login import NodeLogin, check_login, lacks_node_rights
+from miniredis.cluster.migration.node_login import NodeLogin, check_login
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.shares import COLLECT, SHARE
 from miniredis.dispatch.environment import DelayedCall
@@ -49,6 +49,8 @@ class Line:
         #: The requests that wait for the connection; None unless it is being opened.
         self._unsent: list[tuple[list[bytes], Callable[[object], None]]] | None = None
         self._is_closed = False
+        #: Whether its login as a node was refused, so that it has only the rights of its user.
+        self.is_limited = False
 
     def send(self, argv: list[bytes], done: Callable[[object], None]) -> None:
         if self._unsent is not None:
@@ -71,7 +73,9 @@ class Line:
         target = self.target = await links.connect_shared(host, port, CONNECT_S)
         if self._is_closed:
             return NotSent()
-        return check_login(greeting, await target.ask(greeting, MAX_WAIT_S)) if greeting else None
+        replies = await target.ask(greeting, MAX_WAIT_S) if greeting else []
+        self.is_limited = any(isinstance(reply, ReplyError) for reply in replies)
+        return check_login(greeting, replies)
 
     def _opened(self, result: object) -> None:
         problem = result.value if isinstance(result, Failure) else result
@@ -158,10 +162,16 @@ class SharedLink:
         if isinstance(reply, int):
             self._tickets[reply] = request
             self._replies.send([command, COLLECT, self._mailbox], self._collected)
-        elif self._patience.pop(request, None) is not None:
-            if lacks_node_rights(reply) and not self._patience:
-                self.close(NotSent())
-            request.callback(reply)
+        else:
+            self._deliver(request, reply)
+
+    def _deliver(self, request: Deferred[object], reply: object) -> None:
+        if self._patience.pop(request, None) is None:
+            return
+        is_refused = isinstance(reply, ReplyError) and reply.code() == b"NOPERM"
+        if is_refused and self._requests.is_limited and not self._patience:
+            self.close(NotSent())  # the user may get the missing rights, and only a new login makes use of them
+        request.callback(reply)
 
     def _collected(self, reply: object) -> None:
         if not self._is_heard(reply):
@@ -169,8 +179,8 @@ class SharedLink:
         request = self._tickets.pop(reply[0], None) if isinstance(reply, list) else None
         if request is None:  # it is unknown which reply is lost
             self.close(NotSent(reply.message.decode(errors="replace") if isinstance(reply, ReplyError) else ""))
-        elif isinstance(reply, list) and self._patience.pop(request, None) is not None:
-            request.callback(reply[1])
+        elif isinstance(reply, list):
+            self._deliver(request, reply[1])
 
     def _is_heard(self, reply: object) -> bool:
         """Whether this is a reply.  Otherwise the link is closed."""

@@ -530,8 +530,9 @@ def test_queries_need_only_the_rights_of_replication_and_leave_no_token_in_logs(
 
 
 @pytest.mark.parametrize("query", [b"TS.QUERYINDEX kind=x", b"TS.QUERYLABELS VALUES own", b"FT.SEARCH i * SORTBY n"])
-def test_a_link_whose_login_was_refused_logs_in_again(query):
-    library = library_with_user("+psync +ping")
+@pytest.mark.parametrize("rights", ["+psync +ping", "+@all -@dangerous ~app:*"])
+def test_a_link_whose_login_was_refused_logs_in_again(query, rights):
+    library = library_with_user(rights)
     assert library.ask(*query.split(), node=0).startswith(b"-")
     for node in library.nodes:
         node.call("ACL", "SETUSER", "nodes", "+replconf")

@@ -10,7 +10,7 @@ from twisted.python.failure import Failure
 
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
-from miniredis.cluster.migration.node_login import check_login, lacks_node_rights
+from miniredis.cluster.migration.node_login import check_login
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.shared_links import CONNECT_S, MAX_WAIT_S, TimedOut
 from miniredis.commands.context import Context
@@ -78,8 +78,8 @@ async def ask_node(engine: Engine, node: ClusterNode, argv: list[bytes], timeout
             if target.is_reused:
                 continue
             raise
-        if lacks_node_rights(reply):
-            target.close()
+        if isinstance(reply, ReplyError) and reply.code() == b"NOPERM":
+            target.close()  # the user may get the missing rights, and only a new login makes use of them
         else:
             links.give_back(target)
         return reply
