@@ -1577,8 +1577,11 @@ async def start_shard(site, is_cluster, **settings):
 @pytest.mark.parametrize("way", ["stop", "crash", "early write"])
 async def test_a_primary_continues_its_offset_after_a_restart(site, is_cluster, way):
     primary, replica = await start_shard(site, is_cluster, **LOG)
-    await primary.run(f"PUBLISH c {'v' * 9999}" if way == "stop" else f"SET a {'v' * 9999}", "PING")
+    await primary.run(f"SET a {'v' * 9999}")
     await site.sleep(1)
+    if way == "stop":  # the log has no messages
+        await primary.run(f"SPUBLISH a {'v' * 9999}")
+        await site.sleep(1)
     offset = int(primary.figure("master_repl_offset"))
     replica.kill()
     if way == "stop":
