@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.log_buffer import LogBuffer
+from miniredis.dispatch.replying import Replying
 from miniredis.formats.aof import offset_line
 
 #: The least growth of the offset between two annotations, since each may cost a sync.
@@ -21,8 +21,8 @@ STEP_BYTES: Final = 256
 class LoggedOffset:
     """Writes the offset to the log, and counts on from the loaded one while there is no stream."""
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine: Engine = engine
+    def __init__(self, replying: Replying) -> None:
+        self._replying: Replying = replying
         #: The offset at the start; 0 if it is unknown, or if a stream has begun since.
         self.loaded: int = 0
         #: The log that has the last annotation, the offset in that, and the log's count of bytes after it.
@@ -32,12 +32,12 @@ class LoggedOffset:
 
     def estimate(self) -> int:
         """The offset that a stream would have now, had it run since the start; 0 if that is unknown."""
-        log = self._engine.replying.log_buffer
+        log = self._replying.log_buffer
         return self.loaded + log.appended if self.loaded and log is not None else self.loaded
 
     def write(self, offset: int, *, is_exact: bool) -> None:
         """Annotate the log if it has grown.  `is_exact`: annotate any change, as at a stop or for other data."""
-        log = self._engine.replying.log_buffer
+        log = self._replying.log_buffer
         if log is None or (log is self._log and offset == self._written):
             return
         has_grown = log.appended > self._appended and offset > self._written + STEP_BYTES
