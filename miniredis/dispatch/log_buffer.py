@@ -14,7 +14,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.sinks import LogSink
-from miniredis.formats.aof import encode_command
+from miniredis.formats.aof import annotation_word, encode_command
 from miniredis.keyspace.write_record import FOR_FILE, Replay
 from miniredis.resp.bytework import add_request
 
@@ -36,7 +36,7 @@ class LogBuffer(LogSink):
         self.released: int = 0
         self.held: list[ClientConnection] = []
         self._db_index: int = -1
-        #: The last annotation with each word before the colon, which a new file repeats.
+        #: The last annotation of each kind, which a new file repeats.
         self.annotations: dict[bytes, bytes] = {}
 
     def concerns(self, audience: int) -> bool:
@@ -63,7 +63,7 @@ class LogBuffer(LogSink):
 
     def annotate(self, line: bytes) -> None:
         """Add a line about the commands before it."""
-        self.annotations[line[: line.find(b":")]] = line
+        self.annotations[annotation_word(line)] = line
         self._put(line)
 
     def forget_database(self) -> None:

@@ -3,7 +3,8 @@
 The line `#TS:<unix seconds>` is the time at which the following commands were written.  The command `PING #CRC64:<16
 hex digits>:<bytes>` contains the checksum of that many bytes before it, back to the previous checksum or the start of
 the text.  For any server it is a normal PING without effect, even if redis-cli --pipe sends the file.  The first
-release wrote the same text in a line of its own.
+release wrote the same text in a line of its own.  The annotations of asynchronous replication, `#HASDATA` and
+`#OFFSET`, are the arguments of a PING too.
 
 With aof-history-seconds there are time marks, `#HISTORY:<begin|time|end>:<unix seconds>`.  Unlike `#TS` they show where
 commands may have been written without them: before a `begin`, and after the last mark.
@@ -62,10 +63,11 @@ _CHECKSUM_WORD: Final = b"#CRC64:"
 #: The position of the data for min-sync-replicas: an annotation after its commands, or an aux field of an RDB file.
 _POSITION_WORD: Final = b"#SYNC:"
 POSITION_FIELD: Final = b"sync-position"
-#: `History.has_data` of replication, as 0, 1:ORIGIN[:SHARD] or ?:ID[:SHARD]: an annotation, or an RDB aux field.
+#: `History.has_data` of replication, as `History.record` spells it: an annotation, or an RDB aux field.
 _HAS_DATA_WORD: Final = b"#HASDATA:"
 HAS_DATA_FIELD: Final = b"miniredis-has-data"
 #: The replication offset after the commands before this annotation.
+_OFFSET_WORD: Final = b"#OFFSET:"
 _OFFSET: Final = re.compile(rb"#OFFSET:([0-9]{1,18})\Z")
 _TIMESTAMP: Final = re.compile(rb"#TS:([0-9]{1,18})\Z")
 MARK_BEGIN: Final = b"begin"
@@ -94,11 +96,16 @@ def position_line(position: bytes) -> bytes:
 
 
 def has_data_line(record: bytes) -> bytes:
-    return _HAS_DATA_WORD + record + b"\r\n"
+    return encode_command([b"PING", _HAS_DATA_WORD + record])
 
 
 def offset_line(offset: int) -> bytes:
-    return b"#OFFSET:%d\r\n" % offset
+    return encode_command([b"PING", _OFFSET_WORD + b"%d" % offset])
+
+
+def annotation_word(line: bytes) -> bytes:
+    """The kind of an annotation, such as #OFFSET."""
+    return line[line.find(b"#") : line.find(b":")]
 
 
 def after_line(listed_size: int, size: int) -> bytes:
@@ -342,9 +349,8 @@ class AofReader:
 
     def _take_command(self, argv: list[bytes], end: int) -> int:
         """The event for a command that ends at this position."""
-        if len(argv) == 2 and argv[0] == b"PING" and argv[1].startswith(_CHECKSUM_WORD):
-            self._take_checksum(argv[1], end)
-            return COVERED
+        if len(argv) == 2 and argv[0] == b"PING" and argv[1].startswith((_CHECKSUM_WORD, _HAS_DATA_WORD, _OFFSET_WORD)):
+            return self._take_annotation(argv[1], end)
         self.argv = argv
         self._position = end
         self._follow_transaction(argv)
@@ -390,7 +396,13 @@ class AofReader:
     def _read_annotation(self) -> int:
         position = self._position
         end = self._line(position, MAX_ANNOTATION - 2)
-        line = self._data[position:end]
+        return self._take_annotation(self._data[position:end], end + 2)
+
+    def _take_annotation(self, line: bytes, end: int) -> int:
+        """The event for an annotation whose record ends at this position."""
+        if line.startswith(_CHECKSUM_WORD):
+            self._take_checksum(line, end)
+            return COVERED
         event = NOTE
         self.note = line
         found = _TIMESTAMP.match(line)
@@ -403,11 +415,8 @@ class AofReader:
             self.has_data = line[len(_HAS_DATA_WORD) :]
         found = _OFFSET.match(line)
         if found is not None:
-            self.stream_offset, self.stream_offset_at = int(found[1]), self._base + end + 2
-        if line.startswith(_CHECKSUM_WORD):
-            self._take_checksum(line, end + 2)
-            return COVERED
-        self._position = end + 2
+            self.stream_offset, self.stream_offset_at = int(found[1]), self._base + end
+        self._position = end
         if not self._in_multi:
             self.valid_offset = self._base + self._position
         return event

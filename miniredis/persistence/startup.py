@@ -115,7 +115,7 @@ class Startup:
             engine.role.replication.take_origin(loading.aux)
         elif engine.role.replication is not None:
             engine.role.replication.take_logged_position(loading.sync_position)
-            engine.role.logged_offset = loading.stream_offset
+            engine.role.logged_offset = max(loading.stream_offset, 0)
         if loading.files:
             seconds = (engine.time.wall_ms() - loading.began_ms) / 1000
             source = "append only file" if loading.files[0].is_log else "disk"
