@@ -38,6 +38,8 @@ class LogBuffer(LogSink):
         self._db_index: int = -1
         #: The last annotation of each kind, which a new file repeats.
         self.annotations: dict[bytes, bytes] = {}
+        #: The part of `appended` that annotations make up.
+        self.annotated: int = 0
 
     def concerns(self, audience: int) -> bool:
         return (audience & FOR_FILE) != 0
@@ -64,6 +66,7 @@ class LogBuffer(LogSink):
     def annotate(self, line: bytes) -> None:
         """Add a line about the commands before it."""
         self.annotations[annotation_word(line)] = line
+        self.annotated += len(line)
         self._put(line)
 
     def forget_database(self) -> None:

@@ -33,7 +33,7 @@ class LoggedOffset:
     def estimate(self) -> int:
         """The offset that a stream would have now, had it run since the start; 0 if that is unknown."""
         log = self._replying.log_buffer
-        return self.loaded + log.appended if self.loaded and log is not None else self.loaded
+        return self.loaded + log.appended - log.annotated if self.loaded and log is not None else self.loaded
 
     def write(self, offset: int, *, is_exact: bool) -> None:
         """Annotate the log if it has grown.  `is_exact`: annotate any change, as at a stop or for other data."""
