@@ -279,6 +279,9 @@ class EngineEnvironment(Environment):
     def lacks_data(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
+    def has_missed_failover(self) -> bool:
+        return self.engine.role.replication is not None and self.engine.role.replication.has_missed_failover()
+
     def is_empty_since_start(self) -> bool:
         return self._in_step_ms < 0 and not self.is_synchronous() and self.engine.keyspace.total_keys() == 0
 

@@ -97,6 +97,10 @@ class Replication:
         """Whether this server, in any role, has never had the replicated data.  No automatic failover chooses it."""
         raise NotImplementedError
 
+    def has_missed_failover(self) -> bool:
+        """Whether this cluster replica has only been in step with an earlier primary of its shard."""
+        return False
+
     def prepare_promotion(self) -> bool:
         """Whether `promote` would lose no write of min-sync-replicas; if not, work toward that while this is called."""
         raise NotImplementedError

@@ -7,6 +7,7 @@ import pytest
 from health.mistakes import lists, start_pair
 from miniredis.cluster.cluster import Cluster
 from miniredis.dispatch.problems import ProblemKind
+from miniredis.resp.decoder import RequestDecoder
 from miniredis.sentinel.information import read_information
 
 LOG = {"appendonly": "yes", "appendfsync": "always"}
@@ -1608,6 +1609,80 @@ async def test_a_cluster_replica_ranks_by_the_offset_of_its_log(site, files):
     await restart(replica, command)
     await site.sleep(0.5)
     assert abs(int(replica.figure("slave_repl_offset")) - offset) < 300
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("files", ["log", "snapshot"])
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_a_cluster_replica_in_step_goes_before_one_with_the_higher_offset_of_an_old_history(
+    site, files, restarts
+):
+    settings, command = FILES[files]
+    _, _, old, *others = await site.start_cluster(0, 0, 2, **settings, cluster_replica_validity_factor=0)
+    await old.run("SET a first", "WAIT 2 0")
+    for each in others:
+        await each.run(command)
+        each.kill()
+    await old.run(f"SET a {'v' * 9999}", command)
+    old.stall(15)
+    for each in others:
+        await each.boot()
+    await site.until(lambda: any(each.is_primary for each in others), within_s=30)
+    current, new = sorted(others, key=lambda each: each.is_primary)
+    await current.shows(30, master_host=new.host, master_link_status="up")
+    await new.repeat("SET a confirmed")
+    await new.run("WAIT 1 0", "CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 1000")
+    await site.sleep(15)
+    await old.shows(30, master_host=new.host)
+    if restarts:
+        await restart(old, command)
+    await site.sleep(1)
+    new.kill()
+    await site.until(lambda: current.is_primary or old.is_primary, within_s=30)
+    assert current.is_primary
+    await current.repeat("GET a", "confirmed")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("files", ["log", "snapshot"])
+async def test_a_restarted_cluster_replica_goes_before_one_that_lags(site, files):
+    settings, command = FILES[files]
+    _, _, primary, ahead, lagging = await site.start_cluster(0, 0, 2, **settings, cluster_replica_validity_factor=0)
+    await primary.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 1000")
+    await lagging.run("CONFIG SET masteruser nobody masterauth wrong", "CLIENT KILL TYPE master")
+    await primary.run(f"SET a {'v' * 9999}", "WAIT 1 0")
+    await site.sleep(0.3)
+    await ahead.run(command)
+    for each in (ahead, primary):
+        each.kill()
+    await ahead.boot()
+    await site.until(lambda: ahead.is_primary or lagging.is_primary, within_s=30)
+    assert ahead.is_primary
+
+
+async def test_the_writes_after_the_first_offset_of_a_log_count(site):
+    primary, replica = await start_shard(site, is_cluster=False, **LOG)
+    replica.kill()
+    await site.sleep(0.3)
+    assert b"#OFFSET:0\r\n" in b"".join(each.read_bytes() for each in primary.folder.glob("*/*.incr.aof"))
+    await primary.run(f"SET a {'v' * 99}")
+    await restart(primary)
+    await replica.boot()
+    await replica.shows(30, master_link_status="up")
+    assert int(replica.figure("slave_repl_offset")) > 99
+
+
+async def test_the_logs_of_a_primary_and_a_replica_can_be_sent_to_a_server_as_commands(site):
+    """As `redis-cli --pipe < FILE` does."""
+    servers = await start_shard(site, is_cluster=False, **LOG)
+    await servers[0].run(f"SET a {'v' * 999}", "WAIT 1 0")
+    await site.sleep(1)
+    for server in servers:
+        text = b"".join(each.read_bytes() for each in server.folder.glob("*/*.incr.aof"))
+        assert b"#OFFSET:" in text and b"#HASDATA:" in text
+        commands = RequestDecoder()
+        commands.feed(text)
+        assert {argv[0] for argv in iter(commands.next, None)} == {b"SELECT", b"SET", b"PING"}
 
 
 async def test_pings_and_messages_do_not_make_the_log_grow(site):

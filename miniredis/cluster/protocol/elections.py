@@ -220,9 +220,14 @@ class Election:
         return len(siblings) > 0 and now_ms - self._yields_since_ms <= timeout_ms
 
     def _own_rank(self) -> int:
-        """The number of siblings that have received more of the primary's data."""
-        offset = self.view.world.offset()
-        return sum(1 for sibling in self._siblings() if not sibling.flags & NOFAILOVER and sibling.offset > offset)
+        """The number of siblings that have received more of the primary's data.
+
+        After a missed failover our offset counts another history.  The bus cannot tell the siblings that, so we stand
+        after the last place that they can give themselves.
+        """
+        world, rivals = self.view.world, [each for each in self._siblings() if not each.flags & NOFAILOVER]
+        rank = sum(1 for rival in rivals if rival.offset > world.offset())
+        return rank + len(rivals) + 1 if rivals and world.has_missed_failover() else rank
 
     def _blocked_by(self, reason: Obstacle) -> Action:
         if reason != self.obstacle:

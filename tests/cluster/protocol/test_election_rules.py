@@ -37,7 +37,7 @@ class Scene:
         self.now_ms, self.data_age_ms, self.offset = lambda: self.now, lambda: self.age, lambda: self.received
         self.prepare_promotion, self.log = lambda: self.is_prepared, lambda level, text: None
         self.refusal, self.promotion_refusal = "", lambda: self.refusal
-        self.lacks_data = self.is_empty_since_start = lambda: False
+        self.lacks_data = self.is_empty_since_start = self.has_missed_failover = lambda: False
         self.random = Stub(randrange=lambda end: 0)
         for path, value in changes.items():
             owner, _, attribute = path.rpartition("__")
@@ -154,6 +154,13 @@ def test_a_candidate_waits_for_each_sibling_with_more_data():
         assert election.step(False) == Action.NONE
         scene.now += 1
         assert election.step(False) == Action.ASK
+
+
+def test_a_candidate_that_has_missed_a_failover_ranks_after_any_place_of_a_sibling_in_step():
+    for offset, flags, rank in [(49, REPLICA, 2), (51, REPLICA, 3), (51, REPLICA | NOFAILOVER, 0)]:
+        scene = Scene("candidate", sibling__offset=offset, sibling__flags=flags, has_missed_failover=lambda: True)
+        election = Election(scene)
+        assert (election.step(False), election.rank) == (Action.ANNOUNCE, rank)
 
 
 def test_a_lost_election_does_not_delay_the_one_after_the_next_failure():
