@@ -428,7 +428,8 @@ def test_a_replica_logs_every_command_of_the_stream(world, primary, replica):
     for words in (b"MULTI", b"INCR a", b"INCR b", b"EXEC", b"INCR c", b"MULTI", b"INCR d", b"EXEC", b"INCR e"):
         client.call(*words.split())
     world.run(0.1)
-    assert [line for line in log.take().split(b"\r\n") if line.isalpha()] == (
+    commands = log.take().removesuffix(b"".join(log.annotations.values()))
+    assert [line for line in commands.split(b"\r\n") if line.isalpha()] == (
         b"MULTI SELECT INCR a INCR b EXEC INCR c INCR d INCR e".split()
     )
 
