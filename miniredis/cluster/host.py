@@ -117,6 +117,9 @@ class EngineEnvironment(Environment):
         return self._save(text, sync)
 
     def tick(self) -> None:
+        view, replication = self.view, self.engine.role.replication
+        if self.has_begun and view is not None and view.myself.is_primary and replication is not None:
+            replication.data_epoch = view.myself.config_epoch
         self.held.tick()
         self._repeat_forgetting()
         self._join_shard_of_record()
@@ -261,6 +264,9 @@ class EngineEnvironment(Environment):
             self._adopt_shard_id(node.shard_id)
         elif not self._was_synced and replication.has_synced():  # the link was up only between two ticks
             self._was_synced, self._in_step_ms = True, replication.link_down_since_ms()
+        # The news of a higher epoch may arrive just after the primary has failed.
+        if self._was_synced and self.now_ms() - self._in_step_ms <= self.settings.node_timeout_ms:
+            replication.data_epoch = node.config_epoch
 
     def _adopt_shard_id(self, shard_id: bytes) -> None:
         """Give this node the shard ID of its primary.
@@ -279,8 +285,8 @@ class EngineEnvironment(Environment):
     def lacks_data(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
-    def has_missed_failover(self) -> bool:
-        return self.engine.role.replication is not None and self.engine.role.replication.has_missed_failover()
+    def data_epoch(self) -> int:
+        return -1 if self.engine.role.replication is None else self.engine.role.replication.data_epoch
 
     def is_empty_since_start(self) -> bool:
         return self._in_step_ms < 0 and not self.is_synchronous() and self.engine.keyspace.total_keys() == 0

@@ -69,6 +69,9 @@ class LogBuffer(LogSink):
         self.annotated += len(line)
         self._put(line)
 
+    def command_bytes(self) -> int:
+        return self.appended - self.annotated
+
     def forget_database(self) -> None:
         """Write SELECT before the next command, because a new file starts or the file was truncated."""
         self._db_index = -1

@@ -67,6 +67,8 @@ class Replication:
         self.cluster_primary_id: Callable[[], bytes] = _no_node
         #: Returns the shard IDs of this node and of its primary, which can differ for a while; none outside a cluster.
         self.cluster_shard_ids: Callable[[], list[bytes]] = list
+        #: The config epoch of that primary when this node was last in step with it, or was it; -1 if that is unknown.
+        self.data_epoch: int = -1
         #: The mark of foreign files whose data a cluster node has made that of its shard, and how it saves a new one.
         self.adopted_files: bytes = b""
         self.adopt_files: Callable[[bytes], None] = lambda _: None
@@ -96,10 +98,6 @@ class Replication:
     def lacks_data(self) -> bool:
         """Whether this server, in any role, has never had the replicated data.  No automatic failover chooses it."""
         raise NotImplementedError
-
-    def has_missed_failover(self) -> bool:
-        """Whether this cluster replica has only been in step with an earlier primary of its shard."""
-        return False
 
     def prepare_promotion(self) -> bool:
         """Whether `promote` would lose no write of min-sync-replicas; if not, work toward that while this is called."""

@@ -169,9 +169,10 @@ class AofReader:
         self.sync_position: bytes = b""
         #: The value of the last annotation on `HAS_DATA_FIELD`.
         self.has_data: bytes = b""
-        #: The last replication offset that was annotated, or -1; and the place in the file after that annotation.
+        #: The last replication offset that was annotated, or -1.
         self.stream_offset: int = -1
-        self.stream_offset_at: int = 0
+        #: The bytes of the file that this offset includes, or that are no commands.
+        self.uncounted_bytes: int = base
         #: The text is damaged from the next record on; all events returned so far are correct.
         self.is_damaged: bool = False
         self.fault: int = NO_FAULT
@@ -400,6 +401,7 @@ class AofReader:
 
     def _take_annotation(self, line: bytes, end: int) -> int:
         """The event for an annotation whose record ends at this position."""
+        self.uncounted_bytes += end - self._position
         if line.startswith(_CHECKSUM_WORD):
             self._take_checksum(line, end)
             return COVERED
@@ -415,7 +417,7 @@ class AofReader:
             self.has_data = line[len(_HAS_DATA_WORD) :]
         found = _OFFSET.match(line)
         if found is not None:
-            self.stream_offset, self.stream_offset_at = int(found[1]), self._base + end
+            self.stream_offset, self.uncounted_bytes = int(found[1]), self._base + end
         self._position = end
         if not self._in_multi:
             self.valid_offset = self._base + self._position

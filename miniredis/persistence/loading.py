@@ -142,7 +142,7 @@ class Loading:
         self.aux: dict[bytes, bytes] = {}
         #: The last position for min-sync-replicas in the log.
         self.sync_position: bytes = b""
-        #: The last replication offset in the log, plus the bytes after it; -1 if there is none.
+        #: The last replication offset in the log, plus the bytes of the commands after it; -1 if there is none.
         self.stream_offset: int = -1
         self.log_truncated: bool = engine.config.flag("aof-load-truncated")
         self.most_corrupt_bytes: int = engine.config.int("aof-load-corrupt-tail-max-size")
@@ -403,7 +403,7 @@ class Loading:
             self.aux[aof.HAS_DATA_FIELD] = log.has_data
         if event in (aof.END, aof.TORN):
             before = log.stream_offset if log.stream_offset >= 0 else self.stream_offset
-            self.stream_offset = before + max(log.valid_offset - log.stream_offset_at, 0) if before >= 0 else -1
+            self.stream_offset = before + max(log.valid_offset - log.uncounted_bytes, 0) if before >= 0 else -1
         if event == aof.NEED_INPUT:
             chunk = self._read_more()
             if chunk:

@@ -1604,11 +1604,20 @@ async def test_a_cluster_replica_ranks_by_the_offset_of_its_log(site, files):
     settings, command = FILES[files]
     primary, replica = await start_shard(site, is_cluster=True, **settings, cluster_replica_no_failover="yes")
     await primary.run(*[f"SET {{a}}{n} {'v' * 9999}" for n in range(9)], "WAIT 1 0")
+    await site.sleep(11)  # for a ping, which the log lacks
+    await primary.run("SET a small", "WAIT 1 0")
+    await site.sleep(0.3)
+    await primary.run("SET a last")
+    await site.sleep(0.01)
     primary.kill()
-    offset = int(replica.figure("slave_repl_offset"))
-    await restart(replica, command)
-    await site.sleep(0.5)
-    assert abs(int(replica.figure("slave_repl_offset")) - offset) < 300
+    offset = replica.figure("slave_repl_offset")
+    for each in (command, "PING"):
+        await restart(replica, each)
+        await site.sleep(0.5)
+        assert replica.figure("slave_repl_offset") == offset
+    await replica.stop()
+    await replica.boot()
+    assert replica.figure("slave_repl_offset") == offset
 
 
 @pytest.mark.medium
@@ -1648,8 +1657,7 @@ async def test_a_cluster_replica_in_step_goes_before_one_with_the_higher_offset_
 async def test_a_restarted_cluster_replica_goes_before_one_that_lags(site, files):
     settings, command = FILES[files]
     _, _, primary, ahead, lagging = await site.start_cluster(0, 0, 2, **settings, cluster_replica_validity_factor=0)
-    await primary.run("CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 1000")
-    await lagging.run("CONFIG SET masteruser nobody masterauth wrong", "CLIENT KILL TYPE master")
+    await cut_off(lagging)
     await primary.run(f"SET a {'v' * 9999}", "WAIT 1 0")
     await site.sleep(0.3)
     await ahead.run(command)
@@ -1658,6 +1666,77 @@ async def test_a_restarted_cluster_replica_goes_before_one_that_lags(site, files
     await ahead.boot()
     await site.until(lambda: ahead.is_primary or lagging.is_primary, within_s=30)
     assert ahead.is_primary
+
+
+async def cut_off(replica):
+    await replica.run("CONFIG SET masteruser nobody masterauth wrong", "CLIENT KILL TYPE master")
+
+
+async def elected(site, *candidates):
+    await site.until(lambda: any(each.is_primary for each in candidates), within_s=30)
+    return next(each for each in candidates if each.is_primary)
+
+
+async def swap_roles(replica):
+    await replica.shows(30, master_link_status="up")
+    await replica.site.sleep(1)
+    await replica.run("CLUSTER FAILOVER")
+    await elected(replica.site, replica)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("is_in_step", [True, False], ids=["in step", "missed the last"])
+async def test_a_cluster_replica_that_has_missed_a_failover_and_a_failback_goes_last(site, is_in_step):
+    _, _, first, second, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=0)
+    await first.run("SET a v", "WAIT 2 0")
+    await site.sleep(0.3)
+    second.kill()
+    await first.run(f"SET a {'v' * 9999}", "WAIT 1 0")
+    await site.sleep(0.3)
+    for each in (stale, first):
+        each.kill()
+    await second.boot()
+    await elected(site, second)
+    await first.boot()
+    await second.repeat("SET a confirmed")
+    if not is_in_step:
+        await cut_off(second)
+    await swap_roles(first)
+    if is_in_step:
+        await second.shows(30, master_link_status="up")
+    await stale.boot(masteruser="nobody", masterauth="wrong")
+    await site.sleep(2)
+    first.kill()
+    assert await elected(site, second, stale) is second
+
+
+@pytest.mark.medium
+async def test_a_former_cluster_primary_ranks_by_its_log_among_those_that_missed_its_failover(site):
+    _, _, old, new, lagging = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=0)
+    await old.run(f"SET a {'v' * 999}", "WAIT 2 0")
+    await cut_off(lagging)
+    await old.run(f"SET a {'w' * 999}", "WAIT 1 0")
+    await site.sleep(1)
+    old.kill()
+    assert await elected(site, new, lagging) is new
+    await old.boot(masteruser="nobody", masterauth="wrong")
+    await old.shows(30, master_host=new.host)
+    await site.sleep(2)
+    new.kill()
+    assert await elected(site, old, lagging) is old
+
+
+async def test_a_restarted_primary_keeps_its_offset_while_it_follows_in_vain(site):
+    primary, replica = await start_shard(site, is_cluster=False, **LOG)
+    await primary.run(f"SET a {'v' * 9999}")
+    replica.kill()
+    await restart(primary)
+    await primary.run("REPLICAOF 10.0.0.9 6379")
+    await site.sleep(1)
+    await primary.run("REPLICAOF NO ONE")
+    await replica.boot()
+    await replica.shows(30, master_link_status="up")
+    assert int(replica.figure("slave_repl_offset")) > 9999
 
 
 async def test_the_writes_after_the_first_offset_of_a_log_count(site):
@@ -1683,6 +1762,18 @@ async def test_the_logs_of_a_primary_and_a_replica_can_be_sent_to_a_server_as_co
         commands = RequestDecoder()
         commands.feed(text)
         assert {argv[0] for argv in iter(commands.next, None)} == {b"SELECT", b"SET", b"PING"}
+
+
+@pytest.mark.parametrize("has_replica", [True, False])
+async def test_writes_need_no_annotations_of_their_own(site, has_replica):
+    primary, replica = await start_shard(site, is_cluster=False, **LOG, repl_backlog_ttl=1, repl_ping_replica_period=50)
+    if not has_replica:
+        replica.kill()
+    await site.sleep(3)
+    for _ in range(20):
+        await primary.run("SET a v")
+        await site.sleep(0.2)
+    assert b"".join(each.read_bytes() for each in primary.folder.glob("*/*.incr.aof")).count(b"#OFFSET") < 5
 
 
 async def test_pings_and_messages_do_not_make_the_log_grow(site):

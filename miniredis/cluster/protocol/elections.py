@@ -9,6 +9,11 @@ A replica whose primary has failed:
 A vote is saved to disk before it is sent, and so is the epoch of a replica's election: after a crash no node can vote
 or be a candidate twice in an epoch.  With min-sync-replicas the winner also needs a takeover within its shard, which
 replication/synchronous/group.py explains.
+
+Replicas rank by their offsets, but an offset from before the last failover counts another history.  So a replica also
+tells its siblings how many config epochs it has missed, and those with fewer go first.  The headers of the bus have no
+field for that, so it is in the highest bits of the offset while the primary has failed.  Redis takes such a replica for
+the best one.  It therefore waits until all others have had their turn.
 """
 
 from __future__ import annotations
@@ -24,7 +29,20 @@ from miniredis.cluster.protocol.view import ClusterView
 #: The delay before a replica's election at the default node timeout; shorter with shorter timeouts, as in Valkey 9.
 DELAY_MS = 500
 DELAY_SHARE = 30
+#: Redis waits up to a second, and a second more for each rank, whatever the node timeout.
+REDIS_RANK_MS = 1200
 MIN_ELECTION_MS = 2000
+#: What each missed epoch adds to the offset in a header, and how many fit into its 63 bits.
+MISSED_EPOCH = 1 << 54
+MAX_MISSED_EPOCHS = 511
+
+
+def missed_epochs(view: ClusterView) -> int:
+    """How far the config epoch of our failed primary is above the last one with which we were in step."""
+    primary = view.myself.primary
+    if primary is None or not primary.has_failed or (epoch := view.world.data_epoch()) < 0:
+        return 0
+    return min(max(primary.config_epoch - epoch, 0), MAX_MISSED_EPOCHS)
 
 
 class Obstacle(StrEnum):
@@ -170,7 +188,7 @@ class Election:
         if not self.was_asked and not is_manual:
             rank = self._own_rank()
             if rank > self.rank:
-                self.starts_ms += (rank - self.rank) * 2 * self.delay_ms()
+                self.starts_ms += (rank - self.rank) * self._rank_ms()
                 self.rank = rank
         if now_ms < self.starts_ms:
             return self._blocked_by(Obstacle.WAITING_DELAY)
@@ -195,7 +213,8 @@ class Election:
         self.voters = set()
         self._began_without_data = self.view.world.lacks_data()
         self.rank = self._own_rank()
-        self.starts_ms = now_ms + delay_ms + self.view.world.random.randrange(delay_ms + 1) + self.rank * 2 * delay_ms
+        self.starts_ms = now_ms + delay_ms + self.view.world.random.randrange(delay_ms + 1)
+        self.starts_ms += self.rank * self._rank_ms()
         if is_manual:
             self.starts_ms = now_ms
             self.rank = 0
@@ -220,14 +239,15 @@ class Election:
         return len(siblings) > 0 and now_ms - self._yields_since_ms <= timeout_ms
 
     def _own_rank(self) -> int:
-        """The number of siblings that have received more of the primary's data.
+        """The number of turns before ours: one for each sibling that has received more of the primary's data."""
+        rivals, missed = [each for each in self._siblings() if not each.flags & NOFAILOVER], missed_epochs(self.view)
+        own = -missed, self.view.world.offset()
+        peers = [each for each in rivals if (each.missed_epochs > 0) == (missed > 0)]
+        rank = sum((-each.missed_epochs, each.offset) > own for each in peers)
+        return rank + len(rivals) + 1 if missed and rivals else rank
 
-        After a missed failover our offset counts another history.  The bus cannot tell the siblings that, so we stand
-        after the last place that they can give themselves.
-        """
-        world, rivals = self.view.world, [each for each in self._siblings() if not each.flags & NOFAILOVER]
-        rank = sum(1 for rival in rivals if rival.offset > world.offset())
-        return rank + len(rivals) + 1 if rivals and world.has_missed_failover() else rank
+    def _rank_ms(self) -> int:
+        return REDIS_RANK_MS if any(each.server_kind() for each in self._siblings()) else 2 * self.delay_ms()
 
     def _blocked_by(self, reason: Obstacle) -> Action:
         if reason != self.obstacle:

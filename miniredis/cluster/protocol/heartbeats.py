@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import groupby
 
+from miniredis.cluster.protocol.elections import MISSED_EPOCH
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.messages import (
     Header,
@@ -141,7 +142,8 @@ class Heartbeats(Sender):
         if header.config_epoch > sender.config_epoch and not header.primary_id:
             sender.config_epoch = header.config_epoch
             view.save_later(sync=True)
-        sender.offset, sender.announced_epoch, sender.announced_slots = header.offset, header.config_epoch, header.slots
+        sender.missed_epochs, sender.offset = divmod(header.offset, MISSED_EPOCH)
+        sender.announced_epoch, sender.announced_slots = header.config_epoch, header.slots
         sender.is_unsaved = header.flags & CANNOT_VOTE != 0
         # A node opens links only to those that it knows.
         sender.knows_us = link.node is None or (sender.knows_us and not header.flags & TO_STRANGER)

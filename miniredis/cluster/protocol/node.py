@@ -65,6 +65,7 @@ class ClusterNode:
         "knows_us",
         "link",
         "link_failure",
+        "missed_epochs",
         "offset",
         "orphaned_ms",
         "ping_sent_ms",
@@ -112,6 +113,7 @@ class ClusterNode:
         self.voted_ms = 0  # when we last voted for one of its replicas
         self.orphaned_ms = 0  # since when it has had no working replica
         self.offset = 0
+        self.missed_epochs = 0  # as elections.py explains
         #: The primaries that reported it as failing, and when.
         self.failure_reports: dict[bytes, int] = {}
         self.link: Link | None = None  # the link that we opened

@@ -37,7 +37,8 @@ class Scene:
         self.now_ms, self.data_age_ms, self.offset = lambda: self.now, lambda: self.age, lambda: self.received
         self.prepare_promotion, self.log = lambda: self.is_prepared, lambda level, text: None
         self.refusal, self.promotion_refusal = "", lambda: self.refusal
-        self.lacks_data = self.is_empty_since_start = self.has_missed_failover = lambda: False
+        self.lacks_data = self.is_empty_since_start = lambda: False
+        self.data_epoch = lambda: -1
         self.random = Stub(randrange=lambda end: 0)
         for path, value in changes.items():
             owner, _, attribute = path.rpartition("__")
@@ -127,7 +128,7 @@ def test_a_manual_election_is_not_won_while_a_full_sync_replaces_the_data():
 
 def test_a_candidate_that_has_started_empty_waits_until_its_siblings_have_had_their_time():
     scene = Scene("candidate", is_empty_since_start=lambda: True)
-    election, up, down = Election(scene), Stub(is_up=True), Stub(is_up=False)
+    election, up, down = Election(scene), Stub(is_up=True, server_kind=bytes), Stub(is_up=False)
     for link, flags in [(up, 0), (None, 0), (down, 0), (up, PFAIL), (up, FAIL), (up, NOFAILOVER)]:
         scene.sibling.link, scene.sibling.flags = link, REPLICA | flags
         scene.now += 3 * TIMEOUT
@@ -156,11 +157,31 @@ def test_a_candidate_waits_for_each_sibling_with_more_data():
         assert election.step(False) == Action.ASK
 
 
-def test_a_candidate_that_has_missed_a_failover_ranks_after_any_place_of_a_sibling_in_step():
-    for offset, flags, rank in [(49, REPLICA, 2), (51, REPLICA, 3), (51, REPLICA | NOFAILOVER, 0)]:
-        scene = Scene("candidate", sibling__offset=offset, sibling__flags=flags, has_missed_failover=lambda: True)
+def test_candidates_rank_by_their_missed_epochs_before_their_offsets():
+    for own_epoch, missed, offset, flags, rank in [
+        (1000, 1, 51, REPLICA, 0),
+        (1001, 0, 51, REPLICA, 1),
+        (-1, 0, 49, REPLICA, 0),
+        (0, 0, 49, REPLICA, 2),
+        (999, 0, 51, REPLICA, 2),
+        (998, 1, 49, REPLICA, 3),
+        (998, 2, 50, REPLICA, 2),
+        (998, 2, 51, REPLICA, 3),
+        (998, 3, 51, REPLICA, 2),
+        (0, 511, 49, REPLICA, 2),
+        (998, 1, 51, REPLICA | NOFAILOVER, 0),
+    ]:
+        scene = Scene("candidate", failed__config_epoch=1000, data_epoch=lambda epoch=own_epoch: epoch)
+        scene.sibling.missed_epochs, scene.sibling.offset, scene.sibling.flags = missed, offset, flags
         election = Election(scene)
-        assert (election.step(False), election.rank) == (Action.ANNOUNCE, rank)
+        assert (election.step(False), election.rank) == (Action.ANNOUNCE, rank), (own_epoch, missed, offset)
+
+
+def test_a_candidate_leaves_a_redis_with_more_data_the_second_that_it_may_wait():
+    scene = Scene("candidate", sibling__offset=51, sibling__link=Stub(server_kind=lambda: b"redis"))
+    election = Election(scene)
+    election.step(False)
+    assert election.starts_ms == NOW + DELAY + 1200
 
 
 def test_a_lost_election_does_not_delay_the_one_after_the_next_failure():
