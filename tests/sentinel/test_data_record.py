@@ -1726,6 +1726,24 @@ async def test_a_former_cluster_primary_ranks_by_its_log_among_those_that_missed
     assert await elected(site, old, lagging) is old
 
 
+@pytest.mark.medium
+async def test_a_restarted_node_forgets_an_old_failure_of_its_successor_at_the_first_answer(site):
+    _, _, first, second = await site.start_cluster(0, 0, 1, **LOG, cluster_replica_validity_factor=0)
+    await first.run("SET a v", "WAIT 1 0")
+    first.kill()
+    await elected(site, second)
+    await site.sleep(1)
+    second.kill()
+    await first.boot()
+    await elected(site, first)
+    await site.sleep(1)
+    first.stall(0.3)  # so the others tell the news
+    await second.boot()
+    await second.shows(30, master_link_status="up")
+    await site.sleep(0.3)
+    assert "fail" not in second.peek("CLUSTER NODES").decode()
+
+
 async def test_a_restarted_primary_keeps_its_offset_while_it_follows_in_vain(site):
     primary, replica = await start_shard(site, is_cluster=False, **LOG)
     await primary.run(f"SET a {'v' * 9999}")

@@ -84,7 +84,7 @@ class FailureDetector:
         if node.flags & (FAIL | MYSELF):
             return
         node.flags = node.flags & ~PFAIL | FAIL
-        node.fail_ms = self.view.world.now_ms()
+        node.fail_ms, node.failed_with_slots = self.view.world.now_ms(), True
         self.view.save_later()
         self.view.must_update = self.view.routes_changed = True
 
@@ -97,7 +97,7 @@ class FailureDetector:
             view.must_update = view.routes_changed = True
         if not node.flags & FAIL:
             return
-        if node.is_replica or not node.slots:
+        if node.is_replica or not (node.slots and node.failed_with_slots):
             reason = "is reachable again."
         elif view.world.now_ms() - node.fail_ms > view.world.settings.node_timeout_ms * UNDO_TIMEOUTS:
             reason = "is reachable again: nobody is serving its slots after some time."

@@ -52,6 +52,7 @@ class ClusterNode:
         "config_epoch",
         "created_ms",
         "fail_ms",
+        "failed_with_slots",
         "failure_reports",
         "flags",
         "has_accepted",
@@ -110,6 +111,8 @@ class ClusterNode:
         #: When the last frame was received from it.
         self.heard_ms = 0
         self.fail_ms = 0
+        #: False if nodes.conf had it as failed without slots.  Any that it has now show that it has worked since.
+        self.failed_with_slots = True
         self.voted_ms = 0  # when we last voted for one of its replicas
         self.orphaned_ms = 0  # since when it has had no working replica
         self.offset = 0

@@ -204,7 +204,7 @@ def _load_node(
     node.flags |= PRIMARY if bits & (PRIMARY | REPLICA) == 0 else 0
     now_ms = view.world.now_ms()
     if bits & FAIL:
-        node.fail_ms = now_ms
+        node.fail_ms, node.failed_with_slots = now_ms, len(words) > 8
     if bits & PFAIL:
         node.flags &= ~PFAIL  # it is detected again
     _load_address(node, address)
