@@ -87,6 +87,7 @@ class Cluster(LocalNode):
         if engine.role.replication is not None:
             engine.role.replication.cluster_node_id = lambda: self.view.myself.id
             engine.role.replication.cluster_primary_id = lambda: self.view.myself.head().id
+            engine.role.replication.on_link_changed.append(world.note_data_source)
             engine.role.replication.cluster_shard_ids = self._shard_ids
             engine.role.replication.adopted_files = self.view.adopted_files
             engine.role.replication.adopt_files = self._adopt_files

@@ -117,9 +117,7 @@ class EngineEnvironment(Environment):
         return self._save(text, sync)
 
     def tick(self) -> None:
-        view, replication = self.view, self.engine.role.replication
-        if self.has_begun and view is not None and view.myself.is_primary and replication is not None:
-            replication.data_epoch = view.myself.config_epoch
+        self.note_data_source()
         self.held.tick()
         self._repeat_forgetting()
         self._join_shard_of_record()
@@ -264,9 +262,16 @@ class EngineEnvironment(Environment):
             self._adopt_shard_id(node.shard_id)
         elif not self._was_synced and replication.has_synced():  # the link was up only between two ticks
             self._was_synced, self._in_step_ms = True, replication.link_down_since_ms()
-        # The news of a higher epoch may arrive just after the primary has failed.
-        if self._was_synced and self.now_ms() - self._in_step_ms <= self.settings.node_timeout_ms:
-            replication.data_epoch = node.config_epoch
+
+    def note_data_source(self) -> None:
+        """Record whose stream our data is from.  That primary's epoch may rise without a failover, as for new slots."""
+        replication = self.engine.role.replication
+        if replication is None or self.view is None or not self.has_begun:
+            return
+        head = self.view.myself.head()
+        is_same_history = head.id == replication.data_source and self.offset() <= head.offset
+        if self.view.myself.is_primary or replication.is_link_up() or is_same_history:
+            replication.data_source, replication.data_epoch = head.id, head.config_epoch
 
     def _adopt_shard_id(self, shard_id: bytes) -> None:
         """Give this node the shard ID of its primary.
@@ -285,8 +290,9 @@ class EngineEnvironment(Environment):
     def lacks_data(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
-    def data_epoch(self) -> int:
-        return -1 if self.engine.role.replication is None else self.engine.role.replication.data_epoch
+    def data_source(self) -> tuple[bytes, int]:
+        replication = self.engine.role.replication
+        return (b"", -1) if replication is None else (replication.data_source, replication.data_epoch)
 
     def is_empty_since_start(self) -> bool:
         return self._in_step_ms < 0 and not self.is_synchronous() and self.engine.keyspace.total_keys() == 0

@@ -1744,6 +1744,43 @@ async def test_a_restarted_node_forgets_an_old_failure_of_its_successor_at_the_f
     assert "fail" not in second.peek("CLUSTER NODES").decode()
 
 
+async def raise_epoch(primary, other):
+    """As at the end of an import of slots."""
+    for each in (other, primary):
+        await each.run("CLUSTER BUMPEPOCH")
+        await primary.site.sleep(0.6)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("is_down", [False, True])
+async def test_a_higher_epoch_of_the_same_primary_is_no_missed_failover(site, is_down):
+    other, _, primary, ahead, lagging = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=0)
+    await primary.run("SET a v", "WAIT 2 0")
+    await cut_off(lagging)
+    await primary.run(f"SET a {'v' * 999}", "WAIT 1 0")
+    await site.sleep(0.2)
+    ahead.kill() if is_down else await cut_off(ahead)
+    await raise_epoch(primary, other)
+    lagging.engine.role.replication.data_epoch = primary.engine.role.replication.data_epoch  # as with a frozen link
+    primary.kill()
+    if is_down:
+        await ahead.boot()
+    assert await elected(site, ahead, lagging) is ahead
+
+
+@pytest.mark.medium
+async def test_a_stop_just_after_a_sync_records_the_new_primary(site):
+    _, _, _, new, replica = await site.start_cluster(0, 0, 2, **LOG)
+    await cut_off(replica)
+    await swap_roles(new)
+    await replica.shows(30, master_host=new.host)
+    await replica.run("CONFIG SET masteruser operator masterauth secret")
+    replica.engine.role.replication.on_link_changed.append(lambda: site.spawn(replica.replies("SHUTDOWN")))
+    await site.until(lambda: not replica.is_up)
+    text = b"".join(each.read_bytes() for each in sorted(replica.folder.glob("*/*.incr.aof")))
+    assert text.rpartition(b"#HASDATA:")[2].split()[0].endswith(new.node_id().encode())
+
+
 async def test_a_restarted_primary_keeps_its_offset_while_it_follows_in_vain(site):
     primary, replica = await start_shard(site, is_cluster=False, **LOG)
     await primary.run(f"SET a {'v' * 9999}")

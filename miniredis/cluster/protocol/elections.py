@@ -10,10 +10,11 @@ A vote is saved to disk before it is sent, and so is the epoch of a replica's el
 or be a candidate twice in an epoch.  With min-sync-replicas the winner also needs a takeover within its shard, which
 replication/synchronous/group.py explains.
 
-Replicas rank by their offsets, but an offset from before the last failover counts another history.  So a replica also
-tells its siblings how many config epochs it has missed, and those with fewer go first.  The headers of the bus have no
-field for that, so it is in the highest bits of the offset while the primary has failed.  Redis takes such a replica for
-the best one.  It therefore waits until all others have had their turn.
+Replicas rank by their offsets, but an offset from before the last failover counts another history.  So a replica that
+has missed a failover tells its siblings by how many config epochs, and those with fewer go first.  The headers of the
+bus have no field for that, so it is in the highest bits of the offset while the primary has failed.  Release 0.8 takes
+such a replica for the best one, which therefore waits until all others have had their turn.  Beside a sibling that
+runs Redis or Valkey only offsets count, since all must rank alike.
 """
 
 from __future__ import annotations
@@ -38,9 +39,14 @@ MAX_MISSED_EPOCHS = 511
 
 
 def missed_epochs(view: ClusterView) -> int:
-    """How far the config epoch of our failed primary is above the last one with which we were in step."""
+    """How far the config epoch of our failed primary is above that of our data, if a failover lies between them."""
     primary = view.myself.primary
-    if primary is None or not primary.has_failed or (epoch := view.world.data_epoch()) < 0:
+    if primary is None or not primary.has_failed or any(each.server_kind() for each in primary.replicas):
+        return 0
+    (source, epoch), offset = view.world.data_source(), view.world.offset()
+    if not source:
+        return 0 if offset else MAX_MISSED_EPOCHS
+    if source == primary.id and not 0 < primary.offset < offset:  # we can lead it only if it was replaced for a while
         return 0
     return min(max(primary.config_epoch - epoch, 0), MAX_MISSED_EPOCHS)
 
@@ -247,7 +253,8 @@ class Election:
         return rank + len(rivals) + 1 if missed and rivals else rank
 
     def _rank_ms(self) -> int:
-        return REDIS_RANK_MS if any(each.server_kind() for each in self._siblings()) else 2 * self.delay_ms()
+        has_redis = any(each.server_kind() == b"redis" for each in self._siblings())
+        return REDIS_RANK_MS if has_redis else 2 * self.delay_ms()
 
     def _blocked_by(self, reason: Obstacle) -> Action:
         if reason != self.obstacle:

@@ -100,9 +100,9 @@ class Environment:
         """Whether this replica has never had the data of its shard.  Only an operator may promote it then."""
         return False
 
-    def data_epoch(self) -> int:
-        """The config epoch of the primary when this node was last in step with it, or was it; -1 if that is unknown."""
-        return -1
+    def data_source(self) -> tuple[bytes, int]:
+        """The ID and the config epoch of the primary whose stream our data is from; empty and -1 if unknown."""
+        return b"", -1
 
     def is_empty_since_start(self) -> bool:
         """Whether this replica has no keys and has not been in step: its files may be older than the first key."""

@@ -223,6 +223,9 @@ class Heartbeats(Sender):
         if head.ranges == header.slots:
             if view.unclaimed and sender is head:
                 view.unclaimed -= sender.slots
+            elif sender is not head and head.has_failed and head.config_epoch > header.config_epoch:
+                # Its primary cannot tell it the last epoch any more, and without that it gets no vote.
+                self.send_to(sender, Update(self.header(), head.id, head.config_epoch, head.ranges))
             return
         if sender.is_primary:
             view.take_claims(sender, header.config_epoch, header.slots)

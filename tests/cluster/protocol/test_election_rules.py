@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace as Stub
 
-from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter
+from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter, missed_epochs
 from miniredis.cluster.protocol.failures import FailureDetector
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, PRIMARY, REPLICA, ClusterNode
 from miniredis.cluster.protocol.ranges import ranges_of
@@ -38,7 +38,7 @@ class Scene:
         self.prepare_promotion, self.log = lambda: self.is_prepared, lambda level, text: None
         self.refusal, self.promotion_refusal = "", lambda: self.refusal
         self.lacks_data = self.is_empty_since_start = lambda: False
-        self.data_epoch = lambda: -1
+        self.data_source = lambda: (b"f", 0)
         self.random = Stub(randrange=lambda end: 0)
         for path, value in changes.items():
             owner, _, attribute = path.rpartition("__")
@@ -161,7 +161,6 @@ def test_candidates_rank_by_their_missed_epochs_before_their_offsets():
     for own_epoch, missed, offset, flags, rank in [
         (1000, 1, 51, REPLICA, 0),
         (1001, 0, 51, REPLICA, 1),
-        (-1, 0, 49, REPLICA, 0),
         (0, 0, 49, REPLICA, 2),
         (999, 0, 51, REPLICA, 2),
         (998, 1, 49, REPLICA, 3),
@@ -171,17 +170,34 @@ def test_candidates_rank_by_their_missed_epochs_before_their_offsets():
         (0, 511, 49, REPLICA, 2),
         (998, 1, 51, REPLICA | NOFAILOVER, 0),
     ]:
-        scene = Scene("candidate", failed__config_epoch=1000, data_epoch=lambda epoch=own_epoch: epoch)
+        scene = Scene("candidate", failed__config_epoch=1000, data_source=lambda epoch=own_epoch: (b"o", epoch))
         scene.sibling.missed_epochs, scene.sibling.offset, scene.sibling.flags = missed, offset, flags
         election = Election(scene)
         assert (election.step(False), election.rank) == (Action.ANNOUNCE, rank), (own_epoch, missed, offset)
 
 
+def test_what_counts_as_missed_epochs():
+    for source, changes, missed in [
+        (b"o", {}, 2),
+        (b"o", {"failed__flags": PRIMARY}, 0),
+        (b"o", {"sibling__link": Stub(server_kind=lambda: b"valkey")}, 0),
+        (b"f", {}, 0),
+        (b"f", {"failed__offset": 50}, 0),
+        (b"f", {"failed__offset": 49}, 2),
+        (b"f", {"failed__offset": 1}, 2),
+        (b"", {}, 0),
+        (b"", {"received": 0}, 511),
+    ]:
+        scene = Scene("candidate", failed__config_epoch=9, data_source=lambda each=source: (each, 7), **changes)
+        assert missed_epochs(scene) == missed, (source, changes)
+
+
 def test_a_candidate_leaves_a_redis_with_more_data_the_second_that_it_may_wait():
-    scene = Scene("candidate", sibling__offset=51, sibling__link=Stub(server_kind=lambda: b"redis"))
-    election = Election(scene)
-    election.step(False)
-    assert election.starts_ms == NOW + DELAY + 1200
+    for kind, rank_ms in [(b"redis", 1200), (b"valkey", 2 * DELAY)]:
+        scene = Scene("candidate", sibling__offset=51, sibling__link=Stub(server_kind=lambda each=kind: each))
+        election = Election(scene)
+        election.step(False)
+        assert election.starts_ms == NOW + DELAY + rank_ms
 
 
 def test_a_lost_election_does_not_delay_the_one_after_the_next_failure():
