@@ -16,6 +16,8 @@ MOVE_S = 3.0
 MOVE_ON_DISK_S = 9.0
 #: A move gets its time again so often, if keys have arrived meanwhile or the target has waited for checkpoints.
 MAX_EXTENSIONS = 4
+#: It also gets its time again whenever the source's buffer has shrunk by this much.
+DRAINED_BYTES = 32 << 10
 #: A range has so many slots on each side of its middle.  Around the slot of `a` that includes the sparse ones.
 NEIGHBOURS = 140
 
@@ -132,11 +134,18 @@ async def _see_through(site, areas: list[int], source, target, began_s: float) -
         keys = sum(each.slots.count(area) for each in target.engine.keyspace.databases if each.size() for area in areas)
         return keys, target.info("stats", "persistence").get("disk_delayed_writes")
 
-    for _ in range(MAX_EXTENSIONS + 1):
-        before = progress()
+    def unsent() -> int:
+        return int(source.info("memory").get("mem_cluster_slot_export", 0)) if source.is_ready else 0
+
+    extensions = 0
+    while extensions <= MAX_EXTENSIONS:
+        before, unsent_before = progress(), unsent()
         text = await world.until(problem, MOVE_ON_DISK_S if "hot-memory" in site.plan.features else MOVE_S)
-        if not text or progress() == before:
+        # With shrunk requests, a megabyte of changes to keys that have arrived takes many times MOVE_S.
+        is_draining = unsent() < unsent_before - DRAINED_BYTES
+        if not text or (progress() == before and not is_draining):
             break
+        extensions += not is_draining
     if text:
         world.fail(f"No progress: {text}: {(await source.call('CLUSTER', 'GETSLOTMIGRATIONS'))[:1]}")
     world.counts["moves"] += site.owners_of(areas[0]) == [target]
