@@ -250,7 +250,7 @@ class Election:
         own = -missed, self.view.world.offset()
         peers = [each for each in rivals if (each.missed_epochs > 0) == (missed > 0)]
         rank = sum((-each.missed_epochs, each.offset) > own for each in peers)
-        return rank + len(rivals) + 1 if missed and rivals else rank
+        return rank + len(rivals) + 1 if missed and any(each.offset for each in rivals) else rank
 
     def _rank_ms(self) -> int:
         has_redis = any(each.server_kind() == b"redis" for each in self._siblings())

@@ -162,6 +162,7 @@ def test_candidates_rank_by_their_missed_epochs_before_their_offsets():
         (1000, 1, 51, REPLICA, 0),
         (1001, 0, 51, REPLICA, 1),
         (0, 0, 49, REPLICA, 2),
+        (0, 0, 0, REPLICA, 0),
         (999, 0, 51, REPLICA, 2),
         (998, 1, 49, REPLICA, 3),
         (998, 2, 50, REPLICA, 2),
