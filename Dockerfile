@@ -1,5 +1,5 @@
 # Two stages: the first has a compiler and makes a wheel, the second installs it and nothing else.
-FROM python:3.11-slim-bookworm AS build
+FROM python:3.15-slim-bookworm AS build
 SHELL ["/bin/bash", "-o", "pipefail", "-c"]
 # hadolint ignore=DL3008
 RUN apt-get update \
@@ -13,7 +13,7 @@ COPY native native
 COPY tools tools
 RUN MINIREDIS_COMPILE=1 pip wheel --no-cache-dir --no-deps --wheel-dir /wheels .
 
-FROM python:3.11-slim-bookworm
+FROM python:3.15-slim-bookworm
 COPY --from=build /wheels /wheels
 RUN pip install --no-cache-dir /wheels/*.whl \
     && rm -rf /wheels \

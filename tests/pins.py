@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from requirements import TO_BUILD, all_requirements
+from requirements import TO_BUILD, all_requirements, supported_pythons
 
 ROOT = Path(__file__).resolve().parent.parent
 CONSTRAINTS = ROOT / "tests" / "constraints.txt"
@@ -47,6 +47,8 @@ ENVIRONMENTS = {
     "web-servers": ["gunicorn", "uwsgi", "gevent"],
 }
 NODE = ["bullmq", "ioredis"]
+#: uv prefers one version for all platforms, which would be the last one for macOS on x86-64.
+NEWER_ELSEWHERE = 'cryptography>=49; sys_platform != "darwin" or platform_machine != "x86_64"'
 
 
 def pin(wanted: list[str], target: Path) -> None:
@@ -55,8 +57,8 @@ def pin(wanted: list[str], target: Path) -> None:
     Markers show where versions differ.
     """
     head = f"# Written by `make pins`: {', '.join(wanted) if len(wanted) < 3 else 'everything that make installs'}.\n"
-    command = [sys.executable, "-m", "uv", "pip", "compile", "--universal", "--python-version", "3.11", "--upgrade"]
-    command += ["--quiet", "--no-header", "--no-annotate", "-"]
+    command = [sys.executable, "-m", "uv", "pip", "compile", "--universal", "--python-version", supported_pythons()[0]]
+    command += ["--upgrade", "--quiet", "--no-header", "--no-annotate", "-"]
     done = subprocess.run(command, input="\n".join(wanted), stdout=subprocess.PIPE, text=True, check=True, cwd=ROOT)
     target.write_text(head + done.stdout)
 
@@ -67,7 +69,7 @@ def pin_node() -> None:
 
 
 if __name__ == "__main__":
-    pin([*all_requirements(), *TO_BUILD, "pip", "wheel"], CONSTRAINTS)
+    pin([*all_requirements(), *TO_BUILD, NEWER_ELSEWHERE, "pip", "wheel"], CONSTRAINTS)
     for name, wanted in ENVIRONMENTS.items():
         pin(wanted, CLIENTS / f"{name}.txt")
     pin_node()

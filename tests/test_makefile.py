@@ -57,9 +57,9 @@ def test_only_another_choice_of_the_compiler_or_another_place_installs_again(che
 @pytest.mark.parametrize("target", ["run", "test"])
 def test_an_old_python_is_named_and_leaves_nothing(checkout, tmp_path, target):
     (checkout / "tests" / "requirements.py").touch()
-    (tmp_path / "sitecustomize.py").write_text("import sys; sys.version_info = (3, 10, 0); sys.version = '3.10.0'")
+    (tmp_path / "sitecustomize.py").write_text("import sys; sys.version_info = (3, 13, 0); sys.version = '3.13.0'")
     done = make(checkout, target, f"PYTHON={shlex.quote(sys.executable)}", PYTHONPATH=str(tmp_path))
-    assert f"needs Python 3.11 or newer, not 3.10.0: make {target} PYTHON=" in done.stderr
+    assert f"needs Python 3.14 or newer, not 3.13.0: make {target} PYTHON=" in done.stderr
     assert not (checkout / "build").exists() and not (checkout / ".venv").exists()
 
 

@@ -11,7 +11,7 @@ import sys
 import venv
 from pathlib import Path
 
-OLDEST = (3, 11)
+OLDEST = (3, 14)
 #: A file in the environment with its own path.  Its scripts have that path, and fail in a folder that was moved.
 PLACE = "place"
 #: setuptools takes `$name` and braces for variables, pip's scripts do not escape quotes, and venv refuses a colon.
@@ -22,7 +22,7 @@ def demand_python(target: str) -> None:
     if sys.version_info < OLDEST:
         wanted = ".".join(map(str, OLDEST))
         sys.exit(
-            f"miniredis needs Python {wanted} or newer, not {sys.version.split()[0]}: make {target} PYTHON=python3.13"
+            f"miniredis needs Python {wanted} or newer, not {sys.version.split()[0]}: make {target} PYTHON=python3.15"
         )
 
 

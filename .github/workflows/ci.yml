@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - run: make test
 
   thorough:
@@ -29,7 +29,7 @@ jobs:
     runs-on: ubuntu-latest
     # Tests cut servers off from each other in network namespaces.
     container:
-      image: python:3.11-bookworm
+      image: python:3.14-bookworm
       options: --privileged
     timeout-minutes: 60
     steps:
@@ -44,7 +44,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest]
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+        python: ["3.14", "3.15"]
         compile: ["0", "1"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
@@ -66,7 +66,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+        python: ["3.14", "3.15"]
         compile: ["0", "1"]
     runs-on: windows-latest
     timeout-minutes: 30
@@ -82,7 +82,7 @@ jobs:
 
   docs:
     runs-on: ubuntu-latest
-    container: python:3.11-bookworm
+    container: python:3.14-bookworm
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v5
@@ -91,7 +91,7 @@ jobs:
 
   dist:
     runs-on: ubuntu-latest
-    container: python:3.11-bookworm
+    container: python:3.14-bookworm
     timeout-minutes: 40
     steps:
       - uses: actions/checkout@v5

@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-latest
     # Tests cut servers off from each other in network namespaces.
     container:
-      image: python:3.11.7-bookworm  # the tools of bench/counts.txt
+      image: python:3.14.8-bookworm  # the tools of bench/counts.txt
       options: --privileged
     timeout-minutes: 120
     steps:
@@ -34,7 +34,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - run: make sanitize-whole
 
   latest-python:

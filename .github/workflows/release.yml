@@ -20,7 +20,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - name: The tag is the version that the package has
         if: github.ref_type == 'tag'
         run: test "v$(python -c 'import miniredis; print(miniredis.__version__)')" = "$GITHUB_REF_NAME"
@@ -43,7 +43,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest, macos-15-intel, windows-latest]
-        python: [cp311, cp312, cp313, cp314, cp315]
+        python: [cp314, cp315]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 40
     steps:

@@ -18,7 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         versions: [newest, lowest]
-        python: ["3.11", "3.14"]
+        python: ["3.14", "3.15"]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     env:
