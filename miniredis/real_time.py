@@ -42,9 +42,6 @@ if TYPE_CHECKING:
     import time as clock
 else:
     clock = untouched("time")
-    # On Windows before Python 3.13 it ticks every 16 ms, too seldom for time slices and for the duration of a command.
-    if clock.get_clock_info("monotonic").resolution > 0.001:
-        clock.monotonic, clock.monotonic_ns = clock.perf_counter, clock.perf_counter_ns
 #: time-machine changes the C functions themselves, for every copy, but leaves those that never step back.
 _WALL_FROM_NS: int = clock.time_ns() - clock.monotonic_ns()
 

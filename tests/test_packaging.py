@@ -26,7 +26,6 @@ IMPORTED_AS = {
 NEVER_IMPORTED = {
     "service-identity": "Twisted checks host names with it",
     "pyOpenSSL": "Twisted's TLS stands on it",
-    "backports.zstd": "it is imported by a name from a list",
     "mypy_extensions": "compiled modules may ask for its types",
 }
 #: Libraries that are used only if they are installed.
@@ -36,7 +35,7 @@ OPTIONAL = {
     "pytest": "it loads our plugin, never the other way round",
     "uwsgidecorators": "a part of uWSGI, which is imported only in its processes",
     "valkey": "for FakeValkey: whoever asks for it has the library",
-    "zstandard": "for a Python 3.14 that was built without compression.zstd",
+    "zstandard": "for a Python that was built without compression.zstd",
 }
 
 

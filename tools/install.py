@@ -31,6 +31,7 @@ def say(message: str) -> None:
 def requirements() -> list[str]:
     """What the build and the server need."""
     import configparser
+
     import tomllib  # here, so that an older Python gets as far as the message about its version
 
     config = configparser.ConfigParser()

@@ -15,7 +15,7 @@ from _thread import RLock
 from collections.abc import Awaitable, Coroutine, Sequence
 from functools import partial
 from importlib.machinery import ModuleSpec, PathFinder
-from types import CoroutineType, GeneratorType, ModuleType
+from types import CoroutineType, ModuleType
 from typing import Any, Final, cast
 
 #: Only one thread executes a module.
@@ -96,11 +96,8 @@ def _call(name: str, function: str, /, *arguments: object, **keywords: object) -
 
 
 def is_coroutine(value: object) -> bool:
-    """Substitute for asyncio.iscoroutine(), which Twisted calls for results of inlineCallbacks functions.
-
-    Before Python 3.12 that function accepts generators as well; Twisted accepts them in any case.
-    """
-    return isinstance(value, CoroutineType | GeneratorType | Coroutine)
+    """Substitute for asyncio.iscoroutine(), which Twisted calls for results of inlineCallbacks functions."""
+    return isinstance(value, CoroutineType | Coroutine)
 
 
 def load_unused_late() -> None:

@@ -32,11 +32,10 @@ def _lz4_decompressor() -> tuple[Any, type[Exception]]:
 
 
 def _zstandard_decompressor() -> tuple[Any, type[Exception]]:
-    """From Python's library, its backport, or the package zstandard: Python 3.14 can be built without the module."""
-    for name in ("compression.zstd", "backports.zstd"):
-        with suppress(ImportError):
-            zstd = import_module(name)
-            return zstd.ZstdDecompressor(), zstd.ZstdError
+    """From Python's library, or from the package zstandard if Python was built without the module."""
+    with suppress(ImportError):
+        zstd = import_module("compression.zstd")
+        return zstd.ZstdDecompressor(), zstd.ZstdError
     try:
         zstandard = import_module("zstandard")
     except ImportError:

@@ -38,7 +38,7 @@ arenas.  It moves an instance of a compiled class by copying its struct, and rea
 deleted.  tests/keyspace/test_defrag.py fails if objects stay in place or are not found, or if a command can tell.
 
 Python returns an arena of a megabyte only when it is empty.  native/defrag/arenas.h reads the headers of an arena's
-pools, and releases three of the four pages of each free pool.  It does nothing after Python 3.14, or if a header has
+pools, and releases three of the four pages of each free pool.  It does nothing after Python 3.15, or if a header has
 another form.  The same test file fails if the pages stay, or if Python cannot use such a pool again.
 """
 

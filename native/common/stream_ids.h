@@ -41,7 +41,7 @@ new_id(uint64_t ms, uint64_t seq)
         bytes[at] = (unsigned char)(seq >> 8 * at);
         bytes[8 + at] = (unsigned char)(ms >> 8 * at);
     }
-    return UNSIGNED_FROM_LITTLE_ENDIAN(bytes, sizeof(bytes));
+    return PyLong_FromUnsignedNativeBytes(bytes, sizeof(bytes), Py_ASNATIVEBYTES_LITTLE_ENDIAN);
 }
 
 #endif

@@ -74,21 +74,19 @@ fill_letters(void)
         letters[code] = SUSPECT;
 }
 
-static int
+static void
 add_word(Inversion *inversion, const Text *text, const char *start, const char *end)
 {
     Word *word = &inversion->words[inversion->word_count++];
     word->letters = start;
     word->size = (uint32_t)(end - start);
     word->text = text;
-    if (hash_term(TEXTS, start, end - start, &word->hash) < 0)
-        return -1;
+    word->hash = hash_term(TEXTS, start, end - start);
     prefetch_to_read(bucket_of(inversion->lexicon, word->hash));
-    return 0;
 }
 
 /* Writes the words of a text to `room`, which is as large as the text.  An empty text is the empty word. */
-static int
+static void
 split_text(Inversion *inversion, const Text *text, char *room)
 {
     const char *start = room;
@@ -107,12 +105,12 @@ split_text(Inversion *inversion, const Text *text, char *room)
             if (letter == SUSPECT)
                 *room++ = (char)text->data[at];
         } else if (room > start) {
-            if (add_word(inversion, text, start, room) < 0)
-                return -1;
+            add_word(inversion, text, start, room);
             start = room;
         }
     }
-    return room > start || text->size == 0 ? add_word(inversion, text, start, room) : 0;
+    if (room > start || text->size == 0)
+        add_word(inversion, text, start, room);
 }
 
 static void
@@ -276,7 +274,7 @@ invert(Inversion *inversion, uint32_t number, size_t size)
     room = memory + arrays;
     failed = open_buckets(inversion->lexicon) < 0;
     for (at = 0; !failed && at < inversion->text_count; at++) {
-        failed = split_text(inversion, &inversion->texts[at], room) < 0;
+        split_text(inversion, &inversion->texts[at], room);
         room += inversion->texts[at].size;
     }
     if (!failed && find_terms(inversion) == 0)

@@ -8,7 +8,6 @@
 #define MINIREDIS_LEXICON_H
 
 #include "../common/parts.h"
-#include "../common/private_names.h"
 #include "posting_lists.h"
 
 /* The field of the terms of all texts. */
@@ -47,18 +46,10 @@ typedef struct {
 
 static PyTypeObject PostingsType;
 
-static inline int
-hash_term(int32_t field, const char *term, Py_ssize_t size, uint32_t *hash)
+static inline uint32_t
+hash_term(int32_t field, const char *term, Py_ssize_t size)
 {
-#ifdef HASH_OF_BYTES
-    const Py_hash_t found = HASH_OF_BYTES(term, size);
-#else
-    PyObject *bytes = PyBytes_FromStringAndSize(term, size);
-    const Py_hash_t found = bytes == NULL ? -1 : PyObject_Hash(bytes);
-    Py_XDECREF(bytes);
-#endif
-    *hash = (uint32_t)found + (uint32_t)field * 0x9E3779B1u;
-    return found == -1 ? -1 : 0;
+    return (uint32_t)Py_HashBuffer(term, size) + (uint32_t)field * 0x9E3779B1u;
 }
 
 /* Gives an empty lexicon its first bucket. */
@@ -165,8 +156,7 @@ open_term(Lexicon *lexicon, int32_t field, PyObject *term, PyObject *on_new)
         PyErr_SetString(PyExc_TypeError, "a term must be bytes");
         return NULL;
     }
-    if (hash_term(field, PyBytes_AS_STRING(term), PyBytes_GET_SIZE(term), &hash) < 0)
-        return NULL;
+    hash = hash_term(field, PyBytes_AS_STRING(term), PyBytes_GET_SIZE(term));
     found = find_term(lexicon, field, PyBytes_AS_STRING(term), PyBytes_GET_SIZE(term), hash);
     return found != NULL ? found : new_term(lexicon, field, term, hash, on_new);
 }

@@ -165,8 +165,7 @@ find_named(Lexicon *self, PyObject *const *args, Py_ssize_t nargs, Postings **fo
     int32_t field;
     if (nargs != 2 || !PyBytes_Check(args[1]) || ((field = (int32_t)PyLong_AsSsize_t(args[0])) == -1 && PyErr_Occurred()))
         return wrong_arguments("the arguments are a field and a term"), -1;
-    if (hash_term(field, PyBytes_AS_STRING(args[1]), PyBytes_GET_SIZE(args[1]), &hash) < 0)
-        return -1;
+    hash = hash_term(field, PyBytes_AS_STRING(args[1]), PyBytes_GET_SIZE(args[1]));
     *found = find_term(self, field, PyBytes_AS_STRING(args[1]), PyBytes_GET_SIZE(args[1]), hash);
     return 0;
 }

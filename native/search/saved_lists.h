@@ -124,10 +124,9 @@ saved_append(PostingList *list, const uint8_t *at, const uint8_t *end)
 static int
 saved_open_term(Lexicon *lexicon, int32_t field, PyObject *term, uint32_t id, Postings **found)
 {
-    uint32_t hash;
+    const uint32_t hash = hash_term(field, PyBytes_AS_STRING(term), PyBytes_GET_SIZE(term));
     assert(lexicon->free_count == 0 && id < UINT32_MAX);
-    if (hash_term(field, PyBytes_AS_STRING(term), PyBytes_GET_SIZE(term), &hash) < 0 ||
-        make_room(&lexicon->by_id, &lexicon->id_room, (size_t)id + 1, sizeof(Postings *)) < 0)
+    if (make_room(&lexicon->by_id, &lexicon->id_room, (size_t)id + 1, sizeof(Postings *)) < 0)
         return -1;
     while (lexicon->id_count <= id)
         lexicon->by_id[lexicon->id_count++] = NULL;

@@ -13,8 +13,8 @@ static PyObject *
 monotonic_ns(PyObject *module, PyObject *unused)
 {
     static PyObject *last; /* nobody can see it change while this is the only reference */
-    int64_t now_ns;
-    if (read_monotonic_ns(&now_ns) < 0)
+    PyTime_t now_ns;
+    if (PyTime_Monotonic(&now_ns) < 0)
         return NULL;
     if (last == NULL || Py_REFCNT(last) > 1 || !overwrite_integer(last, now_ns))
         Py_XSETREF(last, PyLong_FromLongLong(now_ns));

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from compression import zstd
 from contextlib import suppress
 from random import Random
 
@@ -14,11 +15,6 @@ from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.lz4_frame import Lz4Frame
 from miniredis.formats.rdb_values import build_registry
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 REGISTRY = build_registry(EncodingLimits())
 KEYS = {b"%d" % number: Random(number).randbytes(50) * number for number in range(1, 100)}
@@ -110,8 +106,7 @@ def test_no_changed_bit_of_an_lz4_frame_goes_unnoticed():
 @pytest.mark.external
 def test_the_package_zstandard_replaces_pythons_module(monkeypatch):
     data = compressed("zstandard")
-    for name in ("compression.zstd", "backports.zstd"):
-        monkeypatch.setitem(sys.modules, name, None)
+    monkeypatch.setitem(sys.modules, "compression.zstd", None)
     assert read(data, 1000)[0] == KEYS
 
 
@@ -119,7 +114,7 @@ def test_the_package_zstandard_replaces_pythons_module(monkeypatch):
 def test_a_missing_library_is_named(monkeypatch, codec, package):
     data = compressed(codec)
     monkeypatch.delitem(sys.modules, "miniredis.formats.lz4_frame")
-    for name in ("compression.zstd", "backports.zstd", package):
+    for name in ("compression.zstd", package):
         monkeypatch.setitem(sys.modules, name, None)
     with pytest.raises(FormatError, match=f"needs the Python packages? {package}"):
         read(data, 1000)

@@ -60,7 +60,7 @@ def install(world) -> None:
             free_memory.available_bytes: lambda: 8 << 30,
         }
     )
-    real_time.clock.monotonic_ns = real_time.clock.perf_counter_ns = monotonic_ns
+    real_time.clock.monotonic_ns = monotonic_ns
     real_time.clock.thread_time_ns = lambda: int((world.process.cpu_s + world.process.spent_s) * 1e9)
     real_time.clock.time_ns = lambda: wall_us() * 1000
     real_time.clock.sleep = lambda seconds: world.process.spend(seconds)

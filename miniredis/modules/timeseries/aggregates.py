@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
@@ -20,8 +19,8 @@ LAST: Final = b"last"
 
 
 def _added(values: Sequence[float]) -> float:
-    """Add the values one by one, as Redis does; since Python 3.12 `sum` compensates for rounding errors."""
-    return float(sum(values)) if sys.version_info < (3, 12) else reduce(add, values, 0.0)
+    """Add the values one by one, as Redis does; `sum` would compensate for rounding errors."""
+    return reduce(add, values, 0.0)
 
 
 def _average(values: Sequence[float]) -> float:

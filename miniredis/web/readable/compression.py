@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import re
 import zlib
-from contextlib import suppress
 from importlib import import_module
 from typing import Any, Final
 
@@ -76,9 +75,5 @@ def _decompressor(name: str) -> tuple[Any, type[Exception]]:
         return lzma.LZMADecompressor(memlimit=1 << MAX_MEMORY_BITS), lzma.LZMAError
     if name == "LZ4":
         return Lz4Frame(), ValueError
-    for module in ("compression.zstd", "backports.zstd"):
-        with suppress(ImportError):
-            zstd = import_module(module)
-            options = {zstd.DecompressionParameter.window_log_max: MAX_MEMORY_BITS}
-            return zstd.ZstdDecompressor(options=options), zstd.ZstdError
-    raise ImportError(name)
+    zstd = import_module("compression.zstd")
+    return zstd.ZstdDecompressor(options={zstd.DecompressionParameter.window_log_max: MAX_MEMORY_BITS}), zstd.ZstdError

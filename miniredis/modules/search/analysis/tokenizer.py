@@ -161,26 +161,12 @@ class Stemmer:
             self.readings = {}
 
 
-class PythonStemmer:
-    """A stemmer of snowballstemmer with the method of PyStemmer.  It has the same algorithms, in plain Python."""
-
-    def __init__(self, stemmer: Any) -> None:
-        self._stemmer = stemmer
-
-    def stemWord(self, word: bytes) -> bytes:
-        stem: str = self._stemmer.stemWord(word.decode())
-        return stem.encode()
-
-
 def _snowball() -> Any:
-    """PyStemmer, else snowballstemmer, else None.  It is imported on first use: only search indexes need it."""
+    """PyStemmer, or None.  It is imported on first use: only search indexes need it."""
     try:
         return import_module("Stemmer")
     except ImportError:
-        try:
-            return import_module("snowballstemmer")
-        except ImportError:
-            return None
+        return None
 
 
 def has_stemmers() -> bool:
@@ -191,10 +177,7 @@ def has_stemmers() -> bool:
 def stemmer_version() -> str:
     """Changes with the library of stemmers, whose stems may then differ."""
     library = _snowball()
-    if library is None:
-        return ""
-    version = library.version() if library.__name__ == "Stemmer" else ""
-    return f"{library.__name__} {version} {sorted(library.algorithms())}"
+    return "" if library is None else f"Stemmer {library.version()} {sorted(library.algorithms())}"
 
 
 def _library_for(language: bytes) -> Any:
@@ -203,8 +186,6 @@ def _library_for(language: bytes) -> Any:
     name = STEMMED_AS.get(language, language).decode()
     if library is None or name not in library.algorithms():
         return None
-    if library.__name__ == "snowballstemmer":
-        return PythonStemmer(library.stemmer(name))
     return library.Stemmer(name, 0)  # without its own cache, which makes new words much slower
 
 

@@ -15,7 +15,7 @@ def missing_libraries(fields: list[Field]) -> list[str]:
     """A sentence for each library that these fields need and that is not installed."""
     missing: list[str] = []
     if any(field.kind is FieldType.TEXT and not field.no_stem for field in fields) and not has_stemmers():
-        missing.append("TEXT without NOSTEM needs the Python package PyStemmer or snowballstemmer")
+        missing.append("TEXT without NOSTEM needs the Python package PyStemmer")
     if any(field.kind is FieldType.GEOSHAPE for field in fields) and not has_shapely():
         missing.append("GEOSHAPE needs the Python package shapely")
     return missing

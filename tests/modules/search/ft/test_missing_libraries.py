@@ -26,11 +26,6 @@ def no_stemmer_is_kept() -> Iterator[None]:
     _stemmers.clear()
 
 
-def hide(monkeypatch: pytest.MonkeyPatch, library: str) -> None:
-    for name in ("Stemmer", "snowballstemmer") if library == "Stemmer" else (library,):
-        monkeypatch.setitem(sys.modules, name, None)
-
-
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
 @pytest.mark.parametrize("library", ["Stemmer", "shapely", "doublemetaphone"])
 def test_files_with_indexes_load_without_a_library(
@@ -42,7 +37,7 @@ def test_files_with_indexes_load_without_a_library(
     call(client, "FT.ALTER i SCHEMA ADD u TEXT r GEOSHAPE")
     client.call(b"HSET", b"d", b"t", b"smith", b"u", b"word", b"s", b"POINT(1 1)")
     assert server.persistence.stop(True)
-    hide(monkeypatch, library)
+    monkeypatch.setitem(sys.modules, library, None)
     _stemmers.clear()
     server = DiskServer(tmp_path, None, appendonly=appendonly).load()
     client = server.connect()
@@ -68,7 +63,7 @@ def test_chinese_is_split_into_characters_without_its_library(tmp_path: Path, mo
 def test_a_client_cannot_add_a_field_without_its_library(
     monkeypatch: pytest.MonkeyPatch, library: str, field: str
 ) -> None:
-    hide(monkeypatch, library)
+    monkeypatch.setitem(sys.modules, library, None)
     client = serving()[1]
     assert b"needs the Python package" in call(client, f"FT.CREATE i SCHEMA f {field}")
     assert call(client, "FT.CREATE i SCHEMA n NUMERIC") == b"+OK\r\n"
@@ -79,12 +74,7 @@ def test_a_client_cannot_add_a_field_without_its_library(
     ("language", "stored", "asked"),
     [("english", "running", "runs"), ("german", "Häuser", "haus"), ("russian", "книгами", "книга")],
 )
-def test_stems_are_found_in_plain_python_without_pystemmer(
-    monkeypatch: pytest.MonkeyPatch, language: str, stored: str, asked: str
-) -> None:
-    for name in [name for name in sys.modules if name.startswith("snowballstemmer")]:
-        monkeypatch.delitem(sys.modules, name)  # it has chosen PyStemmer
-    monkeypatch.setitem(sys.modules, "Stemmer", None)
+def test_the_installed_library_finds_stems(language: str, stored: str, asked: str) -> None:
     client = serving()[1]
     assert call(client, f"FT.CREATE i LANGUAGE {language} SCHEMA t TEXT") == b"+OK\r\n"
     assert client.call(b"HSET", b"d", b"t", stored.encode() + b" gr\xfc\xdfe") == b":1\r\n"
