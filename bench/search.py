@@ -186,7 +186,10 @@ def compare_vectors(comparison: Comparison, options: argparse.Namespace) -> None
         search = command(f"FT.SEARCH docs '*=>[KNN {WANTED} @v $q]' NOCONTENT {OPTIONS} PARAMS 2 q")
         found[kind] = comparison.measure(f"{kind}: ten nearest", [[*search, vector] for vector in queries])
     nearest = [set(reply[1:]) for reply in found["FLAT"][1]]
-    hits = [sum(map(len, map(set.intersection, nearest, (reply[1:] for reply in each)))) for each in found["HNSW"]]
+    hits = [
+        sum(map(len, map(set.intersection, nearest, (reply[1:] for reply in each), strict=False)))
+        for each in found["HNSW"]
+    ]
     comparison.add_row("HNSW: share of the ten nearest found", *[each / VECTOR_QUERIES / WANTED for each in hits])
 
 

@@ -42,7 +42,7 @@ READ_BYTES = 1 << 16
 
 Reply = Any
 #: A client yields its next requests, and is sent their replies.
-Script = Generator[list[bytes], list[Reply], None]
+Script = Generator[list[bytes], list[Reply]]
 
 
 def total_and_length(reply: Reply) -> object:

@@ -191,7 +191,7 @@ def compare_vectors(server: Server, shape: str, count: int, options: argparse.Na
 
 
 def recall_of(nearest: list[set[int]], found: list[Any]) -> float:
-    return sum(map(len, map(set.intersection, nearest, found))) / len(nearest) / WANTED
+    return sum(map(len, map(set.intersection, nearest, found, strict=False))) / len(nearest) / WANTED
 
 
 def table_of(rows: list[Row]) -> str:

@@ -96,7 +96,7 @@ def tls_addresses(connection: Any) -> bytes | None:
         ffi, kind, functions = _openssl_functions()
         objects = ffi.new(kind, (connection._ssl, connection._into_ssl, connection._from_ssl))
         return functions + bytes(ffi.buffer(objects))
-    except (ImportError, AttributeError, TypeError):
+    except ImportError, AttributeError, TypeError:
         return None
 
 

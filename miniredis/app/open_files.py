@@ -38,7 +38,7 @@ class FileLimit:
         """The current limit of open descriptors."""
         try:
             soft, _ = self._read()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return USUAL_LIMIT
         return soft
 

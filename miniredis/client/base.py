@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterable
 from hashlib import sha1
-from typing import Any, Generic
+from typing import Any
 
 from twisted.internet.defer import Deferred
 
 from miniredis.client.errors import NoScript, RedisError
 from miniredis.client.redis_py_forms import RedisPyMethods
-from miniredis.client.shapes import T
 from miniredis.client.values import Value, to_bytes
 
 
@@ -41,7 +40,7 @@ class Script:
             return await self._commands.execute("EVAL" + self._suffix, self.source, *rest)
 
 
-class Commands(RedisPyMethods[T], Generic[T]):
+class Commands[T](RedisPyMethods[T]):
     """The interface of clients, pipelines and transactions."""
 
     def script(self, source: Value, *, reads_only: bool = False) -> Script:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from types import TracebackType
-from typing import Any, Generic, Protocol, Self
+from typing import Any, Protocol, Self
 
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
@@ -18,7 +18,7 @@ from miniredis.client.connection import Connection, Request, first_reply, reques
 from miniredis.client.errors import CommandError, ExecAborted, RedisError, UsageError, WatchError, exception_of
 from miniredis.client.link import Pool
 from miniredis.client.methods import OneNodeMethods
-from miniredis.client.shapes import Shape, T, shaped
+from miniredis.client.shapes import Shape, shaped
 from miniredis.client.values import Value, encode, to_python, words_of
 from miniredis.resp.errors import ReplyError
 
@@ -56,7 +56,7 @@ class Later(Deferred[Any]):
         self.errback(failure)
 
 
-class Batch(Commands[T]):
+class Batch[T](Commands[T]):
     """Collects commands.  Each call returns a Deferred of its reply; `execute_all` returns all replies."""
 
     def __init__(self, sender: Sender) -> None:
@@ -133,7 +133,7 @@ class Batch(Commands[T]):
             self._fail(problem)
 
 
-class Pipeline(Batch[T], OneNodeMethods[T]):
+class Pipeline[T](Batch[T], OneNodeMethods[T]):
     """`async with client.pipeline() as pipe: pipe.set(...); pipe.get(...)`, then `pipe.results`."""
 
 
@@ -155,14 +155,14 @@ def results_of_exec(answers: list[object], names: list[bytes]) -> list[object]:
     return outcome
 
 
-class Transaction(Batch[T], OneNodeMethods[T]):
+class Transaction[T](Batch[T], OneNodeMethods[T]):
     """`async with client.transaction() as tx: tx.incr(...)`: sends MULTI, the commands and EXEC in one write."""
 
     async def _send(self) -> list[Any]:
         return await self._sender.send_batch(self._commands, transaction=True)
 
 
-class WatchingTransaction(Batch[T], OneNodeMethods[T]):
+class WatchingTransaction[T](Batch[T], OneNodeMethods[T]):
     """`async with client.watch("k") as tx`: commands run at once until `tx.multi()`, then at the end with EXEC."""
 
     def __init__(self, find_pool: Callable[[], Deferred[Pool]], decode: bool, keys: tuple[Value, ...]) -> None:
@@ -234,7 +234,7 @@ class WatchingTransaction(Batch[T], OneNodeMethods[T]):
             self._pool.give_back(connection)
 
 
-class Watching(Commands[T], Generic[T]):
+class Watching[T](Commands[T]):
     """Clients that can watch keys can repeat a transaction until it succeeds."""
 
     def watch(self, *keys: Value) -> WatchingTransaction[T]:

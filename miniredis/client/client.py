@@ -25,12 +25,11 @@ from miniredis.client.facts import facts_of
 from miniredis.client.link import Dialer, Link, Pool, pause_before
 from miniredis.client.methods import OneNodeMethods
 from miniredis.client.settings import Address, Settings
-from miniredis.client.shapes import T
 from miniredis.client.subscriber import Subscriber
 from miniredis.client.values import Value, encode, to_python, words_of
 
 
-class Client(Watching[T], OneNodeMethods[T]):
+class Client[T](Watching[T], OneNodeMethods[T]):
     """Executes commands on one server, whose address `dialer` determines."""
 
     def __init__(self, dialer: Dialer) -> None:

@@ -43,7 +43,6 @@ from miniredis.client.link import Dialer, Endpoints, Link, Pool, endpoint_of, fi
 from miniredis.client.methods import AllNodesMethods
 from miniredis.client.reading import Reading
 from miniredis.client.settings import Address, Settings
-from miniredis.client.shapes import T
 from miniredis.client.subscriber import Subscriber
 from miniredis.client.values import Value, to_bytes, words_of
 from miniredis.remote.redirections import Route, SlotMap, slot_map
@@ -102,11 +101,11 @@ def combine(policy: str, results: dict[Address, Any]) -> Any:
     return {str(address): value for address, value in results.items()}
 
 
-class ClusterPipeline(Batch[T], AllNodesMethods[T]):
+class ClusterPipeline[T](Batch[T], AllNodesMethods[T]):
     """A pipeline whose commands may go to any nodes."""
 
 
-class Cluster(Watching[T], AllNodesMethods[T]):
+class Cluster[T](Watching[T], AllNodesMethods[T]):
     """Executes commands on a cluster; some addresses of its nodes are enough to start."""
 
     def __init__(
@@ -293,7 +292,7 @@ class Cluster(Watching[T], AllNodesMethods[T]):
         if reader != primary:
             try:
                 reply = await self.reader_of(reader).run(words)
-            except (ConnectionFailed, ConnectionLost, ClusterDown, Loading, Moved, Ask, TryAgain, PrimaryDown):
+            except ConnectionFailed, ConnectionLost, ClusterDown, Loading, Moved, Ask, TryAgain, PrimaryDown:
                 # A read can be repeated, so lost ones go to the primary too.
                 self._reading.failed(reader, self._reactor.seconds())
                 self._refresh_in_background()

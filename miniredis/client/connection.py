@@ -125,7 +125,7 @@ class Connection(protocol.ClientProtocol[Request]):
             self.set_timeout(left)
 
     @inlineCallbacks
-    def greet(self, prepare: Sequence[Sequence[bytes]] = ()) -> Generator[Deferred[Any], Any, None]:
+    def greet(self, prepare: Sequence[Sequence[bytes]] = ()) -> Generator[Deferred[Any], Any]:
         """Negotiate the protocol, authenticate and select the database; then send `prepare`."""
         settings = self._settings
         then: list[list[Any]] = []

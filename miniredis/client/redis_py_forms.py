@@ -13,7 +13,6 @@ from typing import Any, Final
 from twisted.internet.defer import Deferred
 
 from miniredis.client.methods import Methods
-from miniredis.client.shapes import T
 from miniredis.client.values import Value
 
 #: Positional arguments of redis-py after the common ones, by their names in the typed methods.
@@ -151,7 +150,7 @@ ONLY_WORDS: Final = (
 )  # fmt: skip
 
 
-class RedisPyMethods(Methods[T]):
+class RedisPyMethods[T](Methods[T]):
     """The typed methods with redis-py's forms and names."""
 
     def __init_subclass__(cls, **options: Any) -> None:

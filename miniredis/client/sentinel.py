@@ -19,7 +19,6 @@ from miniredis.client.connection import Connection, first_reply, request_of
 from miniredis.client.errors import ConnectionFailed, RedisError
 from miniredis.client.link import Dialer, Endpoints, Link, endpoint_of, fixed
 from miniredis.client.settings import Address, Settings
-from miniredis.client.shapes import T
 from miniredis.client.subscriber import Message, Subscriber
 
 
@@ -140,7 +139,7 @@ class Sentinels:
             client.close()
 
 
-class SentinelClient(Client[T]):
+class SentinelClient[T](Client[T]):
     """A client that gets the server's address from sentinels."""
 
     def __init__(

@@ -7,14 +7,12 @@ is never passed to them.  tools/client_replies.py lists which kind of reply need
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from twisted.internet.defer import Deferred
 
 from miniredis.client.values import Value
 
-#: Type of text in replies: bytes, or str with `decode_responses`.
-T = TypeVar("T")
 Shape = Callable[[Any], Any]
 
 
@@ -23,8 +21,8 @@ def shaped(reply: Any, shape: Shape | None) -> Any:
     return reply if shape is None or reply is None else shape(reply)
 
 
-class Caller(Generic[T]):
-    """Base class of the typed methods."""
+class Caller[T]:
+    """Base class of the typed methods.  `T` is the type of text in replies: bytes, or str with `decode_responses`."""
 
     def execute(self, *words: Value) -> Deferred[Any]:
         """Execute any command; returns the reply as the protocol has it."""

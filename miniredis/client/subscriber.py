@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Final, Generic, Self
+from typing import Any, Final, Self
 
 from twisted.internet.defer import Deferred, gatherResults, succeed
 from twisted.logger import Logger
@@ -23,7 +23,6 @@ from twisted.logger import Logger
 from miniredis.client.connection import Connection, Request
 from miniredis.client.errors import ClientClosed, RedisError
 from miniredis.client.link import Link
-from miniredis.client.shapes import T
 from miniredis.client.values import Value, encode, to_bytes, to_python
 
 log: Final = Logger()
@@ -36,7 +35,7 @@ KIND_OF_CONFIRMATION: Final = {
 
 
 @dataclass(frozen=True)
-class Message(Generic[T]):
+class Message[T]:
     """`kind` is "message", "pmessage", "smessage" or "reconnected", which has no other fields."""
 
     kind: str
@@ -46,10 +45,10 @@ class Message(Generic[T]):
     pattern: T | None = None
 
 
-Listener = Callable[[Message[T]], object]
+type Listener[T] = Callable[[Message[T]], object]
 
 
-class Subscriber(Generic[T]):
+class Subscriber[T]:
     """Returns messages by `async for` and `next()`, or passes them to listeners."""
 
     def __init__(self, link: Link, decode: bool, most_queued: int = 1000) -> None:

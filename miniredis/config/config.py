@@ -7,7 +7,7 @@ keeps up to date.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final
 
 from miniredis.config.directive import Directive
 from miniredis.config.directives import all_directives, by_name
@@ -18,17 +18,17 @@ from miniredis.resp.errors import printed
 from miniredis.resp.glob import Glob
 
 #: Applies a changed value, which it reads from the configuration; may raise `Refused`.
-Apply: TypeAlias = Callable[[], None]
+type Apply = Callable[[], None]
 
 #: Changes to the folder of a `dir` line, so that later relative paths start there; raises `OSError`.
-EnterFolder: TypeAlias = Callable[[bytes], None]
+type EnterFolder = Callable[[bytes], None]
 
 #: The directives of every configuration; a module adds its own to one configuration.
 DIRECTIVES: Final[list[Directive]] = all_directives()
 NAMED: Final[dict[str, Directive]] = by_name(DIRECTIVES)
 
 # `int` inside the class is the method Config.int, so the type needs another name.
-Number: TypeAlias = int
+type Number = int
 
 
 #: Prefixes of the directives of built-in modules.

@@ -154,7 +154,7 @@ def _included_files(line: Line, folder: bytes, find_files: FindFiles) -> list[tu
         return find_files(pattern)
     try:
         files = find_files(pattern)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         files = []
     if not files:
         return find_files(in_folder)

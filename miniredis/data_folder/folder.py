@@ -27,7 +27,7 @@ from contextlib import suppress
 from enum import Enum
 from io import FileIO, TextIOWrapper
 from stat import S_ISREG
-from typing import Final, TypeAlias
+from typing import Final
 
 from miniredis import operating_system
 from miniredis.data_folder.disk import Disk
@@ -47,7 +47,7 @@ SLOW_CLOSE_NOTE: Final = "slow-close"
 SET_ASIDE_NOTE: Final = "set-aside"
 SYNCED_NOTE: Final = "synced"
 #: For each directive its lines, and for each line its words.  Bytes that are not UTF-8 are surrogates.
-Directives: TypeAlias = dict[str, list[list[str]]]
+type Directives = dict[str, list[list[str]]]
 
 
 class Purpose(Enum):

@@ -70,7 +70,7 @@ def _read(folder: Folder) -> tuple[Directives, FormatRecord | None]:
             found = {name: lines for name, lines in stored.items() if name in (*REMEMBERED, OPEN_ONLY)}
             if all(isinstance(lines[-1][0], str) for lines in found.values()):
                 return found, record
-    except (ValueError, TypeError, AttributeError, LookupError, RecursionError):
+    except ValueError, TypeError, AttributeError, LookupError, RecursionError:
         pass
     raise DamagedSettings(folder)
 
@@ -83,7 +83,7 @@ def demand_known_format(folder: Folder) -> None:
     except NewerFormat as problem:
         problem.filename = folder.private
         raise
-    except (DamagedSettings, OSError):
+    except DamagedSettings, OSError:
         pass
 
 

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from random import Random
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def draw_any(random: Random, items: list[T], count: int) -> list[T]:
+def draw_any[T](random: Random, items: list[T], count: int) -> list[T]:
     """`count` of the items, which may repeat."""
     draw = random.random
     return [items[int(draw() * len(items))] for _ in range(count)]
 
 
-def draw_different(random: Random, items: list[T], count: int) -> list[T]:
+def draw_different[T](random: Random, items: list[T], count: int) -> list[T]:
     """`count` different items, by the first steps of a Fisher-Yates shuffle; changes the order of `items`."""
     draw = random.random
     for at in range(count):

@@ -5,9 +5,7 @@ The engine stores them here because it must not import their packages.
 
 from __future__ import annotations
 
-from typing import TypeVar, cast
-
-P = TypeVar("P")
+from typing import cast
 
 
 class Parts:
@@ -25,10 +23,10 @@ class Parts:
         part = self._by_class.get(kind)
         self._by_class = {each: other for each, other in self._by_class.items() if other is not part}
 
-    def find(self, kind: type[P]) -> P | None:
+    def find[P](self, kind: type[P]) -> P | None:
         """The part of this class; None if this server has none."""
         return cast("P | None", self._by_class.get(kind))
 
-    def get(self, kind: type[P]) -> P:
+    def get[P](self, kind: type[P]) -> P:
         """The part of this class, for commands that only servers with this part have."""
         return cast(P, self._by_class[kind])

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final
 
 from miniredis.dispatch.environment import DelayedCall, EngineLog, TimeSource
 
@@ -26,7 +26,7 @@ URGENT_BUDGET_NS: Final = 10_000_000
 
 #: One slice of a job: takes at least one step, and stops at the given time of the monotonic clock.  Returns the seconds
 #: to pause before the next slice, or None if there is none.
-Work: TypeAlias = Callable[[int], float | None]
+type Work = Callable[[int], float | None]
 
 
 class Job:

@@ -24,7 +24,7 @@ import json
 import os
 import socket
 from collections.abc import Sequence
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from miniredis import operating_system
 from miniredis.data_folder.folder import Directives
@@ -132,15 +132,11 @@ class Welcome(NamedTuple):
     renaming: str = ""
 
 
-Message = TypeVar("Message", Launch, Greeting, Welcome)
-Line = TypeVar("Line", Greeting, Welcome)
-
-
 def encode(message: Launch | Greeting | Welcome) -> str:
     return json.dumps(message._asdict())
 
 
-def decode(kind: type[Message], text: str | bytes) -> Message:
+def decode[Message: (Launch, Greeting, Welcome)](kind: type[Message], text: str | bytes) -> Message:
     """Parse a message.  Fields of later versions are ignored.  Raises ValueError."""
     fields = json.loads(text)
     if not isinstance(fields, dict):
@@ -158,7 +154,7 @@ def send(connection: socket.socket, message: Greeting | Welcome, port: TcpPort |
         connection.sendall(data)
 
 
-def receive(connection: socket.socket, kind: type[Line]) -> Line:
+def receive[Line: (Greeting, Welcome)](connection: socket.socket, kind: type[Line]) -> Line:
     """Wait for a message.  Raises `OSError` if the connection ends or carries something else."""
     message, port = receive_with_port(connection, kind)
     if port is not None:
@@ -166,7 +162,9 @@ def receive(connection: socket.socket, kind: type[Line]) -> Line:
     return message
 
 
-def receive_with_port(connection: socket.socket, kind: type[Line]) -> tuple[Line, TcpPort | None]:
+def receive_with_port[Line: (Greeting, Welcome)](
+    connection: socket.socket, kind: type[Line]
+) -> tuple[Line, TcpPort | None]:
     """Wait for a message, and return it with the TCP port that it carries, if any.  The caller closes the port.
 
     If a second welcome has arrived with the first, the second is returned.  Raises `OSError`, as `receive` does.
@@ -193,5 +191,5 @@ def is_readable(sockets: list[socket.socket], timeout_s: float) -> bool:
     """Wait until one of the sockets has data or has ended; False if the time has passed."""
     try:
         return unpatched.await_input([each.fileno() for each in sockets], timeout_s)
-    except (OSError, ValueError):  # a socket was closed
+    except OSError, ValueError:  # a socket was closed
         return True

@@ -130,7 +130,7 @@ class Handle:
         cause = "a process that has it open does not pass its TCP port to the new server; it may be stopped"
         raise OpenError(self.membership.folder.path, cause)
 
-    def _run(self, step: Callable[[], threads.T]) -> threads.T:
+    def _run[T](self, step: Callable[[], T]) -> T:
         if threads.is_within_step():
             cause = "a destructor or a signal handler has interrupted miniredis in this thread"
             raise OpenError(self.membership.folder.path, cause)

@@ -25,7 +25,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from enum import Enum, auto
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from miniredis.data_folder.folder import LOG_FILE, Directives, Folder, Purpose
 from miniredis.embedded import channel, departure
@@ -42,8 +42,6 @@ from miniredis.embedded.users_lock import UsersLock
 from miniredis.embedded.watcher import Watcher
 
 OLDER_SERVER: Final = "its server is of an older release of miniredis; end all processes that have it open first"
-
-T = TypeVar("T")
 
 
 class State(Enum):
@@ -225,7 +223,7 @@ class Membership:
 
     # -- the state machine
 
-    def _change(self, step: Callable[[], T]) -> T:
+    def _change[T](self, step: Callable[[], T]) -> T:
         def run() -> T:
             try:
                 if self.is_inherited():

@@ -24,13 +24,11 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from importlib import import_module
-from typing import Final, TypeVar
+from typing import Final
 
 from miniredis.embedded import uwsgi_host
 from miniredis.operating_system import after_fork_in_child, unpatched
 from miniredis.private_names import holds_logging_lock
-
-T = TypeVar("T")
 
 #: The interval at which a waiting thread checks for signals.  A signal that comes just before a wait does not end the
 #: wait, and on Windows no signal does.
@@ -59,7 +57,7 @@ class StepLock:
     def __init__(self) -> None:
         self._locks: dict[int, unpatched.thread.LockType] = {}
 
-    def run(self, step: Callable[[], T]) -> T:
+    def run[T](self, step: Callable[[], T]) -> T:
         with self._own():
             return step()
 
@@ -114,7 +112,7 @@ def start(work: Callable[[], object]) -> Thread | None:
         return None
 
 
-def run_shielded(step: Callable[[], T]) -> T:
+def run_shielded[T](step: Callable[[], T]) -> T:
     """Run a step in its own thread, and return its result or raise its error.  After a signal, the step goes on.
 
     Another greenlet or a signal handler may fork during the wait.  The child then runs the step once more.
@@ -172,7 +170,7 @@ def is_within_step() -> bool:
     return _this_thread() in _running
 
 
-def _run(step: Callable[[], T], is_awaited: bool) -> T:
+def _run[T](step: Callable[[], T], is_awaited: bool) -> T:
     thread = _this_thread()
     try:
         _running[thread] = is_awaited

@@ -7,7 +7,7 @@ overrides them.  This module is compiled, so that the type of a built-in module 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import ClassVar, Final, TypeVar
+from typing import ClassVar, Final
 
 from mypy_extensions import mypyc_attr
 
@@ -173,10 +173,7 @@ class ItemsLoader(ValueLoader):
         return value
 
 
-V = TypeVar("V", bound=ModuleValue)
-
-
-def read_value(ctx: Context, key: bytes, value_class: type[V]) -> V | None:
+def read_value[V: ModuleValue](ctx: Context, key: bytes, value_class: type[V]) -> V | None:
     """Return the value at `key` to a command that only reads it, or None; raise WRONGTYPE for another type."""
     value = ctx.db.lookup(key)
     if value is None or isinstance(value, value_class):
@@ -184,7 +181,7 @@ def read_value(ctx: Context, key: bytes, value_class: type[V]) -> V | None:
     raise wrong_type()
 
 
-def write_value(ctx: Context, key: bytes, value_class: type[V]) -> V | None:
+def write_value[V: ModuleValue](ctx: Context, key: bytes, value_class: type[V]) -> V | None:
     """Return the value at `key` to a command that changes it.
 
     Call `ctx.db.put(key, value)` after the change to update the memory count.  Raises WRONGTYPE for another type.

@@ -64,6 +64,6 @@ def _left_in(folder: str, limit_file: str, used_file: str, cache_field: bytes) -
             used = int(file.read())
         with open(f"{folder}/memory.stat", "rb") as file:
             cache = sum(int(line.split()[1]) for line in file if line.startswith(cache_field))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return -1
     return max(limit - used + cache, 0)

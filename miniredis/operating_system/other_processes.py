@@ -57,7 +57,7 @@ def has_writer(path: str) -> bool | None:
             fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_UNLCK)
         except BlockingIOError:
             return None if _is_on_network(os.fstat(descriptor).st_dev) else True
-        except (OSError, AttributeError):
+        except OSError, AttributeError:
             return None
         finally:
             os.close(descriptor)

@@ -60,7 +60,7 @@ def resident_bytes() -> int:
                 return int(TASK_INFO.unpack(found.raw)[0])
         try:
             return _second_number(MEMORY_FIGURES) * mmap.PAGESIZE
-        except (FileNotFoundError, PermissionError):
+        except FileNotFoundError, PermissionError:
             peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
             return peak if sys.platform == "darwin" else peak * 1024
 

@@ -15,9 +15,7 @@ import time
 from collections.abc import Callable
 from ctypes import POINTER, byref, c_size_t, c_uint64, sizeof
 from ctypes.wintypes import BOOL, DWORD, HANDLE, LPCWSTR, LPVOID
-from typing import Any, ClassVar, Final, TypeVar
-
-Result = TypeVar("Result")
+from typing import Any, ClassVar, Final
 
 #: The size of the C runtime's table of descriptors.
 MAX_DESCRIPTORS: Final = 8192
@@ -126,7 +124,7 @@ def _last_error(path: str | None = None, other_path: str | None = None) -> OSErr
 # -- files
 
 
-def patiently(call: Callable[[], Result]) -> Result:
+def patiently[Result](call: Callable[[], Result]) -> Result:
     """Repeat a call for a while if its file is in use, or was deleted and is still open."""
     for pause_s in PAUSES_S:
         try:

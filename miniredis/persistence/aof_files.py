@@ -218,7 +218,7 @@ class AofFiles:
             for path in [*[self.path(entry.name) for entry in self.manifest.files()], self.manifest_path()]:
                 disk.link(path, os.path.join(kept, os.path.basename(path)))
             disk.sync_folder(kept)
-        except (LoadError, OSError):
+        except LoadError, OSError:
             with suppress(OSError):
                 os.rmdir(kept)
             return ""

@@ -152,7 +152,7 @@ def debug_reload(ctx: Context, argv: list[bytes]) -> object:
                     loader.reader.finish()
             if own is not None:
                 functions.load(loader.functions)
-        except (FormatError, OSError):
+        except FormatError, OSError:
             if own is not None:
                 own.give_back()
             raise

@@ -118,7 +118,7 @@ class LogFolder:
     def _current_spare(self) -> Manifest | None:
         try:
             spare = parse_manifest(self._disk.read_file(spare_path(self._manifest_path)))
-        except (FormatError, FileNotFoundError):
+        except FormatError, FileNotFoundError:
             return None
         if not spare.increments or spare.increments[-1].name not in self._files or self.later_writes(spare):
             return None

@@ -44,7 +44,7 @@ class QuickRedis(Redis):
                 reply = self.parse_response(connection, name, **options)  # type: ignore[no-untyped-call]
                 is_answered = True
                 return reply
-        except (exceptions.ResponseError, exceptions.DataError):
+        except exceptions.ResponseError, exceptions.DataError:
             is_answered = True
             raise
         finally:

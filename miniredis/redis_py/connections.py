@@ -98,7 +98,7 @@ class QuickSocketConnection(QuickConnection):
             if socket is not self._polled:
                 self._poll, self._polled = input_poll(socket.fileno()), socket
             return self._poll is not None and is_drained(self._parser) and not self._poll(0)
-        except (AttributeError, TypeError, ValueError):  # another thread has closed the connection, or it is a mock
+        except AttributeError, TypeError, ValueError:  # another thread has closed the connection, or it is a mock
             return False
 
 

@@ -52,7 +52,7 @@ def parse_reply_in_python(data: bytes | bytearray, at: int, decodes: bool, sets_
     """
     try:
         return _read_value(data, at, decodes, sets_are_lists, 0) if at >= 0 else None
-    except (ValueError, IndexError, TypeError):  # TypeError: a key of a map is a list
+    except ValueError, IndexError, TypeError:  # TypeError: a key of a map is a list
         return None
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import typing
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from twisted.internet.interfaces import IDelayedCall, ITCPTransport
 from twisted.internet.protocol import Protocol
@@ -43,10 +43,7 @@ class Request:
             self.on_replies(self.replies)
 
 
-R = TypeVar("R", bound=Request)
-
-
-class ClientProtocol(Protocol, Generic[R]):
+class ClientProtocol[R: Request](Protocol):
     """One connection to a server.  `clock` is needed only for `set_timeout`."""
 
     transport: Any

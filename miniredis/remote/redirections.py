@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 SLOTS: Final = 16384
 _REDIRECTION: Final = re.compile(r"(MOVED|ASK) (\d{1,5}) (.*):(\d{1,5})")
-
-Node = TypeVar("Node")
 
 
 class Redirect(NamedTuple):
@@ -34,7 +32,7 @@ def _host(name: bytes | str | None) -> str:
     return "" if text == "?" else text
 
 
-class SlotMap(Generic[Node]):
+class SlotMap[Node]:
     """`primaries[slot]` and, for reads, `replicas[slot]`."""
 
     def __init__(self) -> None:
@@ -53,7 +51,7 @@ class SlotMap(Generic[Node]):
         self.nodes.update((primary, *replicas))
 
 
-def slot_map(reply: list[Any], node_at: Callable[[str, int], Node]) -> SlotMap[Node]:
+def slot_map[Node](reply: list[Any], node_at: Callable[[str, int], Node]) -> SlotMap[Node]:
     """Parse the reply of CLUSTER SLOTS.  `node_at` gets a host, which may be empty, and a port."""
     found: SlotMap[Node] = SlotMap()
     for first, last, *nodes in reply:
@@ -61,7 +59,7 @@ def slot_map(reply: list[Any], node_at: Callable[[str, int], Node]) -> SlotMap[N
     return found
 
 
-class Route(Generic[Node]):
+class Route[Node]:
     """The way of one command: it goes to `node` next, after ASKING if `is_asking`.
 
     `locate` gets a redirection and the node that sent it, and returns the node that it names, or None to stop.

@@ -222,14 +222,14 @@ class LongDouble:
     def is_finite(self) -> bool:
         return self.special == 0.0
 
-    def plus(self, other: "LongDouble") -> "LongDouble":
+    def plus(self, other: LongDouble) -> LongDouble:
         if not (self.is_finite and other.is_finite):
             return LongDouble(0, 0, self.special + other.special)
         exponent = min(self.exponent, other.exponent)
         total = (self.mantissa << (self.exponent - exponent)) + (other.mantissa << (other.exponent - exponent))
         return _rounded(total, 1, exponent)
 
-    def is_less(self, other: "LongDouble") -> bool:
+    def is_less(self, other: LongDouble) -> bool:
         if not (self.is_finite and other.is_finite):
             return self.special < other.special
         exponent = min(self.exponent, other.exponent)

@@ -40,7 +40,7 @@ def read_certificates(path: str) -> list[x509.Certificate]:
     try:
         with open(path, "rb") as file:
             return x509.load_pem_x509_certificates(plain_text(file.read()))
-    except (OSError, ValueError, NotText):
+    except OSError, ValueError, NotText:
         return []
 
 

@@ -125,7 +125,7 @@ def is_for_host(certificate: x509.Certificate, host: str) -> bool:
     verify = verify_certificate_ip_address if is_address(host) else verify_certificate_hostname
     try:
         verify(certificate, host)
-    except (VerificationError, CertificateError, ValueError):
+    except VerificationError, CertificateError, ValueError:
         return False
     return True
 
@@ -134,7 +134,7 @@ def hosts_of(certificate: x509.Certificate) -> list[str]:
     """The host names and IP addresses among the alternative names."""
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (x509.ExtensionNotFound, ValueError):
+    except x509.ExtensionNotFound, ValueError:
         return []
     return [*names.get_values_for_type(x509.DNSName), *map(str, names.get_values_for_type(x509.IPAddress))]
 
@@ -157,7 +157,7 @@ def _host_names(certificate: x509.Certificate) -> list[str]:
     try:
         alternatives = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName)
         names = alternatives.value.get_values_for_type(x509.DNSName)
-    except (x509.ExtensionNotFound, ValueError):
+    except x509.ExtensionNotFound, ValueError:
         names = []
     return [name.lower() for name in names or [os.fsdecode(name) for name in _common_names(certificate)]]
 
@@ -177,7 +177,7 @@ def users_named(connection: Any, field: bytes) -> list[bytes]:
         return _common_names(certificate)
     try:
         alternatives = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName)
-    except (x509.ExtensionNotFound, ValueError):
+    except x509.ExtensionNotFound, ValueError:
         return []
     return [uri.encode() for uri in alternatives.value.get_values_for_type(x509.UniformResourceIdentifier)]
 

@@ -8,7 +8,7 @@ They must be reentrant: a signal handler may fork in a thread that holds one.
 from __future__ import annotations
 
 import threading
-from typing import Protocol, TypeVar
+from typing import Protocol
 from weakref import WeakValueDictionary
 
 from miniredis.operating_system import around_forks
@@ -20,15 +20,13 @@ class Lock(Protocol):
     def release(self) -> None: ...
 
 
-AnyLock = TypeVar("AnyLock", bound=Lock)
-
 #: By id.  Unlike a WeakSet, it can be listed while other threads add to it.
 _locks: WeakValueDictionary[int, Lock] = WeakValueDictionary()
 #: The locks that the fork of each thread holds.
 _held: dict[int, list[Lock]] = {}
 
 
-def free_in_children(lock: AnyLock) -> AnyLock:
+def free_in_children[AnyLock: Lock](lock: AnyLock) -> AnyLock:
     _locks[id(lock)] = lock
     return lock
 

@@ -121,7 +121,7 @@ def packed(vector: list[Any], vector_type: str) -> bytes:
         if code in "bB":
             numbers = [int(each) if each.is_integer() else each for each in numbers]
         blob = struct.pack(f"<{len(numbers)}{code}", *numbers)
-    except (OverflowError, ValueError, struct.error):
+    except OverflowError, ValueError, struct.error:
         raise ValueError(f"a number of a vector does not fit {vector_type}") from None
     return b"".join([blob[at + 2 : at + 4] for at in range(0, len(blob), 4)]) if vector_type == "BFLOAT16" else blob
 

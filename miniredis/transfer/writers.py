@@ -81,7 +81,7 @@ class Writer(ABC):
         self._has_documents |= documents.count(None) < len(documents)
         for column in fields:
             if column.lower() in ID_COLUMNS:
-                self._ids[column] = self._ids.get(column, 0) + sum(map(eq, names, fields[column]))
+                self._ids[column] = self._ids.get(column, 0) + sum(map(eq, names, fields[column], strict=False))
         for name, document in zip(names, documents, strict=True):
             if document is not None:
                 nested = [each for each in ID_COLUMNS if "." in each and value_of(document, each) is not None]

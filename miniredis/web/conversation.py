@@ -24,7 +24,7 @@ import json
 from collections import deque
 from collections.abc import Callable, Coroutine
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from twisted.internet.defer import Deferred, DeferredLock
 from twisted.internet.interfaces import IAddress, IPushProducer
@@ -59,7 +59,6 @@ BAD_MESSAGE: Final = 4400
 TOO_MANY: Final = {"error": "ERR too many pending commands: replies are not read"}
 KEEPS_USER: Final = {"error": "ERR other machines cannot change their user while the default user has no password"}
 
-Asked = TypeVar("Asked")
 #: Runs a request, and returns the message for the page without its "id".
 Run = Callable[[], Coroutine[Any, Any, dict[str, object]]]
 
@@ -132,7 +131,7 @@ class Conversation:
                 return
             number = int(request["id"])
             run = self._checked(request)
-        except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
+        except ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError:
             self._end(BAD_MESSAGE)
             return
         if self._waiting >= MAX_WAITING or self._queued_length >= MAX_QUEUED_LENGTH:
@@ -347,5 +346,5 @@ class Conversation:
             self._transport.loseConnection(code)
 
 
-async def _as_message(run: Callable[[Asked], Coroutine[Any, Any, object]], asked: Asked) -> dict[str, object]:
+async def _as_message[Asked](run: Callable[[Asked], Coroutine[Any, Any, object]], asked: Asked) -> dict[str, object]:
     return {"reply": await run(asked)}

@@ -100,7 +100,7 @@ class StallWatch:
         self._last_ns, self._last_queued_ns = now_ns, queued_ns
 
     def _waited_ns(self) -> int:
-        stolen_ns = max(map(sub, self._stolen_ns(), self._last_stolen_ns), default=0)
+        stolen_ns = max(map(sub, self._stolen_ns(), self._last_stolen_ns, strict=False), default=0)
         return self._queued_ns() - self._last_queued_ns + stolen_ns
 
     def fields(self) -> list[tuple[str, object]]:

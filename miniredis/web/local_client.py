@@ -11,7 +11,7 @@ from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable
 from types import SimpleNamespace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from twisted.internet.defer import Deferred, succeed
 from twisted.internet.interfaces import IAddress
@@ -22,8 +22,6 @@ from miniredis.resp.encoder import encode_command
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.server.protocol import SessionFactory, SessionProtocol
 from miniredis.web.replies import error_of, parse_replies
-
-Reply = TypeVar("Reply")
 
 #: Larger replies are not shown: converting them to JSON would block all clients.
 MAX_REPLY_BYTES: Final = 2 * 1024 * 1024
@@ -270,7 +268,7 @@ def hello(user: str, password: str | None) -> list[bytes]:
     return [b"HELLO", b"3", *login, b"SETNAME", b"console"]
 
 
-async def outside_of_engine(replied: Deferred[Reply], reactor: Any) -> Reply:
+async def outside_of_engine[Reply](replied: Deferred[Reply], reactor: Any) -> Reply:
     """Wait for a reply, and until the next command may be sent."""
     is_late = not replied.called
     reply = await replied

@@ -128,7 +128,7 @@ class _Connection(LaneProtocol, OutgoingProtocol):
             elif replies:
                 super().dataReceived(replies)
                 self._watch_silence()
-        except (ProtocolError, ValueError):
+        except ProtocolError, ValueError:
             self._fail("sent an invalid reply")
 
     def connectionLost(self, reason: Failure = connectionDone) -> None:

@@ -92,7 +92,7 @@ class Nodes:
         try:
             found = positions(self._commands.find(argv), argv)
             return self.of_key(argv[found[0]]) if found else None
-        except (ReplyError, IndexError):
+        except ReplyError, IndexError:
             return None
 
     def redirected(self, redirect: Redirect | None) -> Place | None:

@@ -86,7 +86,7 @@ def _packed(text: object, type_name: str) -> bytes | None:
         if type_name.endswith("INT8"):
             numbers = [int(each) for each in numbers]
         data = struct.pack(f"<{len(numbers)}{FORMATS[type_name]}", *numbers)
-    except (ValueError, LookupError, TypeError, OverflowError, struct.error):
+    except ValueError, LookupError, TypeError, OverflowError, struct.error:
         return None
     if type_name != "BFLOAT16":
         return data

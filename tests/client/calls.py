@@ -440,7 +440,7 @@ def fits(value: object, wanted: Any) -> bool:
     if origin is dict:
         return isinstance(value, dict) and all(fits(k, inner[0]) and fits(v, inner[1]) for k, v in value.items())
     if origin is tuple:
-        return isinstance(value, tuple) and len(value) == len(inner) and all(map(fits, value, inner))
+        return isinstance(value, tuple) and len(value) == len(inner) and all(map(fits, value, inner, strict=False))
     return type(value) is wanted
 
 

@@ -48,7 +48,7 @@ def has_kind(reply: object, kind: str) -> bool:
     annotation, shape = generator.KINDS[kind]
     try:
         shaped = getattr(shapes, shape)(reply) if shape and reply is not None else reply
-    except (TypeError, ValueError, IndexError):
+    except TypeError, ValueError, IndexError:
         return False
     return fits(shaped, eval(annotation, {"T": bytes, "Any": Any, "builtins": builtins}))
 

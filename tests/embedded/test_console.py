@@ -33,7 +33,7 @@ class Browser:
         except HTTPError as refusal:
             with refusal:
                 return refusal.code, refusal.read().decode()
-        except (URLError, ConnectionError):
+        except URLError, ConnectionError:
             return 0, ""
 
 

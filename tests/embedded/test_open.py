@@ -121,7 +121,7 @@ def test_opening_a_path_again_takes_no_thread_and_no_descriptor(shared: miniredi
     gc.collect()  # the clients of other tests
     before = taken()
     copies = [pickle.loads(pickle.dumps(shared)) for _ in range(20)]
-    eventually(lambda: all(map(le, taken(), before)))  # the thread of the last step may still be ending
+    eventually(lambda: all(map(le, taken(), before, strict=False)))  # the thread of the last step may still be ending
     for copy in copies:
         copy.close()
         copy.close()

@@ -200,7 +200,7 @@ def run_manifest(data: bytes) -> None:
     for verify in (True, False):
         try:
             manifest = parse_manifest(data, verify)
-        except (FormatError, NewerFormat):
+        except FormatError, NewerFormat:
             continue
         for checksum in (True, False):
             again = parse_manifest(manifest.format(checksum))

@@ -48,7 +48,7 @@ class Wire:
                 idle = 0
             except BlockingIOError:
                 idle += 1
-            except (BrokenPipeError, ConnectionResetError):
+            except BrokenPipeError, ConnectionResetError:
                 break
             self.hub.run_turn()
         return sent

@@ -37,7 +37,7 @@ def _directives(settings: dict) -> dict:
 class Client(Protocol):
     """One connection.  `received` has the replies and messages that the test has not taken yet, and at last LOST."""
 
-    def __init__(self, server: "Server") -> None:
+    def __init__(self, server: Server) -> None:
         self.server, self.world = server, server.world
         self.received: list = []
         self.is_lost = False
@@ -120,7 +120,7 @@ def _last(commands, replies: list):
 class Server(Machine):
     """The nth server of a test has the address 10.0.0.n.  Its `disk.failing` and `disk.heal` begin and end faults."""
 
-    def __init__(self, site: "Site", settings: dict) -> None:
+    def __init__(self, site: Site, settings: dict) -> None:
         super().__init__(site, len(site.machines) + 1)
         site.machines.append(self)
         self.address, self.folder = f"{self.host}:{PORT}", Path(self.disk.folder)

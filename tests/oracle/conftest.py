@@ -22,7 +22,7 @@ SHARED = SharedServers()
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     try:
         yield
     except (OSError, AssertionError) as failure:

@@ -132,7 +132,7 @@ class ServerProcess:
                         return
                 finally:
                     connection.close()
-            except (OSError, AssertionError):
+            except OSError, AssertionError:
                 pass
             time.sleep(0.01)
         raise AssertionError(f"the server on port {self.port} did not start:\n{self.output[-3000:]}")

@@ -61,7 +61,7 @@ class Victim:
                     self.pid = int(re.search(rb"process_id:(\d+)", connection(b"INFO", b"server"))[1])
                     return connection
                 connection.close()
-            except (OSError, AssertionError):
+            except OSError, AssertionError:
                 pass
             time.sleep(0.02)
         raise AssertionError(self.output.read_text())

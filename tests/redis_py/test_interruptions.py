@@ -73,7 +73,7 @@ def test_an_error_that_is_being_handled_closes_no_connection(db: miniredis.Datab
     for fail in (lambda: 1 / 0, lambda: client.execute_command("NOTHING")):
         try:
             fail()
-        except (ZeroDivisionError, redis.ResponseError):
+        except ZeroDivisionError, redis.ResponseError:
             assert [client.pipeline().client_id().execute() for _ in range(2)] == [[first]] * 2
 
 

@@ -74,7 +74,7 @@ def _arguments(value: object) -> list[str] | None:
         kinds = {parameter.kind for parameter in parameters.values()}
         takes_any = {inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD} <= kinds
         return None if takes_any else list(parameters)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return None
 
 

@@ -265,7 +265,7 @@ def has_orders(port: int, total: int) -> bool:
     try:
         with closing(SocketConnection(("127.0.0.1", port))) as connection:
             return content.caller(connection)("LRANGE", "orders", 0, -1) == [b"%d" % number for number in range(total)]
-    except (OSError, hiredis.ReplyError):  # it starts, loads or takes over
+    except OSError, hiredis.ReplyError:  # it starts, loads or takes over
         return False
 
 

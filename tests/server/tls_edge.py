@@ -104,7 +104,7 @@ class Client:
                         sent += self.sock.send(data[sent:])
                     except BlockingIOError:
                         self.serve()
-            except (BrokenPipeError, ConnectionResetError):
+            except BrokenPipeError, ConnectionResetError:
                 self.is_ended = True
                 break
         self.serve()

@@ -150,7 +150,7 @@ class Machine:
             self.engine.log.write, self.engine.log.write_event = self._log, self._log
             self.checker = None if self.is_sentinel or self.is_spare else Checker(self)
             self.service.startService()
-        except (ListenFailed, SystemExit):
+        except ListenFailed, SystemExit:
             self.process.exit(1)
 
     def next_start(self) -> Deferred:

@@ -115,7 +115,7 @@ class Connector:
 class Transport:
     """One end of a connection."""
 
-    other: "Transport"
+    other: Transport
 
     def __init__(self, network: Network, owner, address: IPv4Address) -> None:
         self.network, self.world, self.owner, self.address = network, network.world, owner, address

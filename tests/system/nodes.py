@@ -91,7 +91,7 @@ def printed(server: ServerProcess, *words: str, check: bool = True) -> str:
             if password := os.environ.get("REDISCLI_AUTH"):
                 connection(b"AUTH", password.encode())
             return shown(connection(*[word.encode() for word in words]))
-    except (OSError, AssertionError):
+    except OSError, AssertionError:
         if check:
             raise
         return ""

@@ -91,7 +91,7 @@ class ConfigurationHealth:
         self._rewrites, self._next_read_ms = self._file.rewrites, now_ms + READ_AGAIN_MS
         try:
             self._values = self._values_of(self._watched(self._file.lines()) | self._outer)
-        except (OSError, ConfigError):
+        except OSError, ConfigError:
             return  # the last values stay, and the remedy, CONFIG REWRITE, names the cause
 
     def _watched(self, lines: list[Line]) -> dict[str, Line]:

@@ -102,7 +102,7 @@ class Members:
             try:
                 connection, _ = listening.accept()
                 threading.Thread(target=self._serve, args=[connection], name="member", daemon=True).start()
-            except (OSError, RuntimeError):  # no descriptor or thread is left; the process tries again
+            except OSError, RuntimeError:  # no descriptor or thread is left; the process tries again
                 real_time.clock.sleep(PAUSE_WITHOUT_DESCRIPTORS_S)
 
     def _serve(self, connection: socket.socket) -> None:

@@ -436,7 +436,7 @@ class EmbeddedProcess(ServerProcess):
                 self.server.log("warning", "The data cannot be saved, so the server stays and will try again.")
                 self._linger.prolong(SAVE_AGAIN_S)
                 return False
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             # Its path may belong to another database by now, so nothing more is written.
             if self._sockets is not None:
                 self._sockets.remove(inside=False)

@@ -136,7 +136,7 @@ def _back_up_server(url: str, target: str) -> int:
         client = BlockingClient(connected)
         try:
             databases = _prepare(client, place.login())
-        except (ProtocolError, ValueError):
+        except ProtocolError, ValueError:
             raise ConnectionError(f"{place.name} does not speak the protocol of Redis") from None
         Disk().replace(os.path.join(target, SNAPSHOT), _snapshot(client), is_private=True)
     return databases

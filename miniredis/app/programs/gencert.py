@@ -123,7 +123,7 @@ def _lack_of(certificate: x509.Certificate, key: Path, is_client: bool, given: a
     if given.password:
         try:
             serialization.load_pem_private_key(key.read_bytes(), given.password.encode())
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             return "its key does not have this password"
     return ""
 

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from twisted.application.service import MultiService, Service
 from twisted.internet.defer import Deferred
 
 from miniredis.dispatch.executor import Engine
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
-
-Child = TypeVar("Child", bound=Service)
 
 
 class OrderedService(MultiService):
@@ -20,7 +16,7 @@ class OrderedService(MultiService):
         super().__init__()  # type: ignore[no-untyped-call]
         self.engine = engine
 
-    def add_child(self, name: str, child: Child) -> Child:
+    def add_child[Child: Service](self, name: str, child: Child) -> Child:
         child.setName(name)  # type: ignore[no-untyped-call]
         child.setServiceParent(self)  # type: ignore[no-untyped-call]
         return child

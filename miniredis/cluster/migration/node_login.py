@@ -70,7 +70,7 @@ def ask_once(engine: Engine, node: ClusterNode, argv: list[bytes], done: Callabl
         try:
             link = await links.connect(node.ip, port, ANSWER_S)
             replies = await link.ask([*authentication(engine.config), argv], ANSWER_S)
-        except (NotConnected, NotSent):  # the periodic check lists the cause
+        except NotConnected, NotSent:  # the periodic check lists the cause
             return None
         link.close()
         engine.begin_turn()

@@ -55,7 +55,7 @@ class Report:
 def parse_report(reply: object) -> Report | None:
     try:
         return Report(*map(parse_mask, reply.decode().split(",")[:5])) if isinstance(reply, bytes) else None
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return None
 
 

@@ -166,6 +166,6 @@ def parse_record(text: bytes) -> SlotRecord:
         shard_id, history = (fields[name].encode("latin-1") for name in ("shard", "history"))
         epochs = tuple((int(since), parse_mask(slots)) for since, slots in fields.get("epochs", ()))
         moved = parse_mask(fields.get("moved", ""))
-    except (ValueError, OverflowError, LookupError, TypeError, AttributeError, RecursionError):
+    except ValueError, OverflowError, LookupError, TypeError, AttributeError, RecursionError:
         return SlotRecord()
     return SlotRecord(shard_id, history, owned, given, copies, transfers, epochs, moved)

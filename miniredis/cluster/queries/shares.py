@@ -92,7 +92,7 @@ def parse_order(argv: list[bytes]) -> tuple[bytes, Order, list[bytes]]:
             at += 1 + count
         wanted = None if argv[3] == WHATEVER_IS_THERE else mask_in(argv[3])
         return argv[2], Order(wanted, mask_in(argv[4]), *lists), [argv[at], *argv[at + 1 :]]
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         raise syntax_error() from None
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from miniredis.datatypes.murmur import hash64_in_python
 from miniredis.native import from_native
@@ -13,7 +13,7 @@ from miniredis.native import from_native
 NOBODY: Final = 0xFFFFFFFF
 
 #: A vector to add: bytes, or a view that begins in the first 64 kB of bytes.
-Blob: TypeAlias = bytes | memoryview
+type Blob = bytes | memoryview
 
 
 def vector_digest_in_python(vector: Blob) -> int:

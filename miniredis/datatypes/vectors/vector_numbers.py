@@ -11,25 +11,23 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import wraps
 from math import inf, sqrt
-from typing import Any, Final, ParamSpec, TypeAlias, TypeVar
+from typing import Any, Final
 
 import numpy
 
-Array: TypeAlias = Any
+type Array = Any
 #: The type of the matrix for each storage format; a bit is stored as 1 or -1.
 ROW_TYPES: Final = {b"f32": "f4", b"f64": "f8", b"f16": "f4", b"bf16": "f4", b"q8": "i1", b"bin": "i1"}
 METRICS: Final = (b"COSINE", b"L2", b"IP")
 MAX_HALF: Final = 65504.0
 _STEPS: Final = numpy.float32(127)
-_Arguments = ParamSpec("_Arguments")
-_Result = TypeVar("_Result")
 
 
-def quietly(function: Callable[_Arguments, _Result]) -> Callable[_Arguments, _Result]:
+def quietly[**Arguments, Result](function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
     """Decorates what computes: overflows and NaN are valid in vectors, and need no warning."""
 
     @wraps(function)
-    def run(*arguments: _Arguments.args, **keywords: _Arguments.kwargs) -> _Result:
+    def run(*arguments: Arguments.args, **keywords: Arguments.kwargs) -> Result:
         with numpy.errstate(all="ignore"):
             return function(*arguments, **keywords)
 

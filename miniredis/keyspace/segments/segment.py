@@ -147,7 +147,7 @@ class DiskRead:
     def run(self) -> None:
         try:
             self._data = self.result()
-        except (OSError, MemoryError):
+        except OSError, MemoryError:
             self._data = None  # `result` tries again, and raises
         self.is_done = True
 

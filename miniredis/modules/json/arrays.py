@@ -93,7 +93,7 @@ def json_arrlen(ctx: Context, argv: list[bytes]) -> object:
 def _same(one: Json, other: Json) -> bool:
     """Compare with the types: 1 does not equal 1.0."""
     if isinstance(one, list) and isinstance(other, list):
-        return len(one) == len(other) and all(map(_same, one, other))
+        return len(one) == len(other) and all(map(_same, one, other, strict=True))
     if isinstance(one, dict) and isinstance(other, dict):
         return len(one) == len(other) and all(name in other and _same(one[name], other[name]) for name in one)
     return type(one) is type(other) and one == other

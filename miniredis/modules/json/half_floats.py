@@ -46,7 +46,7 @@ TOKEN: Final = re.compile(rb'"(?:[^"\\]|\\.)*"|-?[0-9][-+.0-9eE]*')
 def _rounded(number: float, kind: bytes) -> float:
     try:
         return CONVERSIONS[kind](number)
-    except (OverflowError, error):
+    except OverflowError, error:
         return float("inf")
 
 

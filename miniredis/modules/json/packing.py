@@ -15,13 +15,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from json import JSONDecoder
-from typing import Final, TypeAlias
+from typing import Final
 
 from miniredis.modules.json.text import Json, decode, serialize
 from miniredis.native import from_native
 
 #: The names and indexes that lead to a node.
-Keys: TypeAlias = list[str | int]
+type Keys = list[str | int]
 
 MAX_PACKED_VALUES: Final = 128
 MAX_PACKED_BYTES: Final = 1 << 16

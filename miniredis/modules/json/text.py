@@ -11,13 +11,13 @@ from collections.abc import Callable, Iterator
 from itertools import islice
 from json import JSONDecoder, JSONEncoder
 from math import isfinite
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from miniredis.modules.json.parse_errors import DEPTH_LIMIT, describe_json_error
 from miniredis.native import from_native
 from miniredis.resp.errors import ReplyError, error
 
-Json: TypeAlias = "dict[str, Json] | list[Json] | str | int | float | bool | None"
+type Json = dict[str, Json] | list[Json] | str | int | float | bool | None
 
 DEEPEST: Final = DEPTH_LIMIT - 1
 #: miniredis 0.1 allowed one level more, so files and logs may have it.

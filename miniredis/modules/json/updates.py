@@ -66,7 +66,7 @@ def _of_doubles(operation: Operation, one: float, other: float) -> float:
     if operation is Operation.POWER:
         try:
             result = math.pow(one, other)
-        except (OverflowError, ValueError):
+        except OverflowError, ValueError:
             result = math.nan
     else:
         result = one + other if operation is Operation.ADD else one * other

@@ -218,7 +218,7 @@ def _follows_from_samples(series: SeriesData, rule: Rule, saved: Running) -> boo
         # Releases until 0.4.0 saved the number of samples that are not NaN.
         found = _running_of_samples(series, Rule(b"", b"count", rule.bucket_ms, rule.align_ms, rule.open_ms))
     is_same_span = rule.aggregate != TWA or (saved.from_ms, saved.has_before) == (found.from_ms, found.has_before)
-    return is_same_span and all(map(partial(isclose, rel_tol=1e-12), saved.fields(), found.fields()))
+    return is_same_span and all(map(partial(isclose, rel_tol=1e-12), saved.fields(), found.fields(), strict=False))
 
 
 def _load_labels(items: ItemReader) -> dict[bytes, bytes]:
@@ -311,7 +311,11 @@ def _complete(series: SeriesData, samples: Samples) -> None:
     """Check what was read, and give the series its samples."""
     _check_size(series)
     times = samples.times
-    if len(times) != len(samples.values) or (times and times[0] < 0) or not all(map(lt, times, islice(times, 1, None))):
+    if (
+        len(times) != len(samples.values)
+        or (times and times[0] < 0)
+        or not all(map(lt, times, islice(times, 1, None), strict=False))
+    ):
         raise FormatError("the samples of a time series are out of order")
     series.blocks.assign(times, samples.values, series.size_of_chunks())
 

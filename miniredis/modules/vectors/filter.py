@@ -46,7 +46,7 @@ def number_of(value: Value) -> float:
         return 0.0
     try:
         return float.fromhex(value.decode("ascii")) if _HEX.match(value) else float(value)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0.0
 
 

@@ -193,7 +193,7 @@ def read_node_in_python(data: bytes, position: int) -> tuple[int, int, bytes] | 
     source.position = position
     try:
         return _read_node(source)
-    except (FormatError, IncompleteError):
+    except FormatError, IncompleteError:
         return None
 
 

@@ -23,7 +23,7 @@ class FolderBackups:
     def __init__(self, persistence: Persistence) -> None:
         self._persistence = persistence
         self._snapshots = persistence.snapshots
-        self._waiting: list[tuple[Generator[None, None, None], Callable[[str], None]]] = []
+        self._waiting: list[tuple[Generator[None], Callable[[str], None]]] = []
 
     def add(self, temporary: str, settings: Directives, done: Callable[[str], None]) -> None:
         """`temporary` is a file in the other folder.  `done` gets the reason for a failure, or an empty text."""
@@ -42,7 +42,7 @@ class FolderBackups:
         while self._waiting:
             self._waiting.pop()[0].close()
 
-    def _steps(self, temporary: str, settings: Directives) -> Generator[None, None, None]:
+    def _steps(self, temporary: str, settings: Directives) -> Generator[None]:
         snapshots = self._snapshots
         while self._persistence.has_child() or not self._persistence.may_write():
             yield

@@ -63,7 +63,7 @@ def parse_time(text: str, now_s: int) -> int:
             day = datetime.fromtimestamp(now_s, clock.tzinfo) - timedelta(days=found[1].lower() == "yesterday")
             return int((datetime.combine(day, clock) if found[2] else day).timestamp())
         return int(datetime.fromisoformat(plain).timestamp())
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         raise HistoryError(f"{text!r} is not a time. Write {TIME_FORMS}") from None
 
 

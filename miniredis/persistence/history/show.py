@@ -70,7 +70,7 @@ def shown_time(time_s: int) -> str:
     """Local time, in a form that --to accepts."""
     try:
         return datetime.fromtimestamp(time_s, UTC).astimezone().isoformat(" ")
-    except (OverflowError, OSError, ValueError):
+    except OverflowError, OSError, ValueError:
         return f"@{time_s}"
 
 

@@ -305,7 +305,7 @@ class Ledger:
         try:
             self.group, self.promised = int(values[b"group"], 16), int(values[b"promised"])
             self.left_group = int(values.get(b"left", b"0"), 16)
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             raise ValueError(DAMAGED) from None
         self.id = values.get(b"id") or self.draw_id()
         self.address = values.get(b"name", b"")

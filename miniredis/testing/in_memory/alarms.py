@@ -8,18 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import Final, ParamSpec, TypeVar
+from typing import Final
 
 from miniredis.operating_system import alarm_in_s, has_alarm_callback, hold_back_alarm
 
 #: A later alarm is not held back, so that it can end a script that never returns.
 NEAR_S: Final = 1.0
 
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
 
-
-def uninterrupted(work: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
+def uninterrupted[**Arguments, Result](work: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
     """For a function that runs the engine and does not wait: a near alarm takes effect when it has returned."""
 
     @wraps(work)

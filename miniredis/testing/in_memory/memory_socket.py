@@ -153,7 +153,7 @@ class DirectConnection(WatchedConnection):
         """Whether the connection is surely open, and has nothing to read."""
         try:
             return bool(self._sock.is_idle()) and not self._parser._buffer._buffer.getvalue()
-        except (AttributeError, ValueError):  # it is closed, maybe just now by another thread
+        except AttributeError, ValueError:  # it is closed, maybe just now by another thread
             return False
 
     def set_parser(self, parser_class: Any) -> None:
@@ -210,7 +210,7 @@ class DirectConnection(WatchedConnection):
             try:
                 is_drained = not self._parser._buffer._buffer.getvalue()
                 found = is_drained and self._sock.plain_reply(bool(encoder.decode_responses), self.sets_are_lists)
-            except (AttributeError, ValueError):  # another thread has closed it, for which the library has its error
+            except AttributeError, ValueError:  # another thread has closed it, for which the library has its error
                 found = None
             if found:
                 return found[0]

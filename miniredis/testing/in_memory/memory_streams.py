@@ -216,7 +216,7 @@ class StreamConnection:
 
 
 @types.coroutine
-def _next_turn() -> Generator[None, None, None]:
+def _next_turn() -> Generator[None]:
     """As `asyncio.sleep(0)`, which tests often replace by a mock."""
     yield
 

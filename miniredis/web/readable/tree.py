@@ -8,11 +8,10 @@ from __future__ import annotations
 import io
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
-Result = TypeVar("Result")
 #: Work that yields whenever the server should serve its clients.
-Steps: TypeAlias = Generator[None, None, Result]
+type Steps[Result] = Generator[None, None, Result]
 
 #: The most instructions of a pickle, or values of a MessagePack.
 MAX_STEPS: Final = 2_000_000

@@ -22,7 +22,7 @@ workers: list[int] = []
 def visit() -> bool:
     try:
         reply = json.load(urlopen(f"http://127.0.0.1:{PORT}/", timeout=30))
-    except (OSError, HTTPException):  # it starts, or a worker does
+    except OSError, HTTPException:  # it starts, or a worker does
         return False
     counts.append(reply["visits"])
     workers.append(reply["worker"])

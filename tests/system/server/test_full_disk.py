@@ -85,7 +85,7 @@ def fill(connection: SocketConnection) -> tuple[int, bytes]:
     for number in range(100_000):
         try:
             reply = connection(b"SET", b"key:%d" % number, VALUE)
-        except (OSError, AssertionError):
+        except OSError, AssertionError:
             return number, b""
         if reply != b"+OK\r\n":
             return number, reply

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import islice
 from operator import itemgetter
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from miniredis.modules.search.aggregation.reducers import Reducer
 from miniredis.modules.search.base.columns import Columns, Row, value_at
@@ -17,7 +17,7 @@ from miniredis.modules.search.base.values import Record, distinct_mark
 #: Rows that are sorted or converted in one step.
 ROWS_AT_ONCE: Final = 64
 #: Sort key, values of the sort columns, row (or its fields, from another shard).
-Entry: TypeAlias = "tuple[Any, list[object], Row | Record]"
+type Entry = tuple[Any, list[object], Row | Record]
 
 
 class _Collection:

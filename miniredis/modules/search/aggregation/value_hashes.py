@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import struct
 from collections.abc import Iterator
-from typing import Final, TypeAlias
+from typing import Final
 
 from mypy_extensions import i64
 
@@ -147,7 +147,7 @@ class GroupOrder:
         return found
 
 
-Chain: TypeAlias = list[tuple[int, object]]
+type Chain = list[tuple[int, object]]
 _NO_ENTRIES: Final[Chain] = []
 _NO_CHAINS: Final[list[Chain]] = [_NO_ENTRIES] * CHAINS_A_BLOCK
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final
 
 from miniredis.native import from_native
 
-Numbers: TypeAlias = "list[int] | array[int]"
+type Numbers = list[int] | array[int]
 
 
 def mark_in_python(marks: bytearray | array[int], numbers: Numbers, value: int) -> None:

@@ -11,9 +11,8 @@ Two rules let a long query be freed in steps (incremental_free.py):
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TypeAlias
 
-Steps: TypeAlias = Iterator[None]
+type Steps = Iterator[None]
 
 
 def advance(steps: Steps) -> bool:

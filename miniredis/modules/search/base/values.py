@@ -70,7 +70,7 @@ def parsed_number(text: bytes) -> float | None:
         if stripped.lstrip(b"+-")[:2] in (b"0x", b"0X"):
             return float.fromhex(stripped.decode("latin-1"))
         return float(stripped)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

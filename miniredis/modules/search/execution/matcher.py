@@ -12,7 +12,7 @@ import math
 from array import array
 from collections.abc import Callable
 from enum import IntEnum
-from typing import Final, Protocol, TypeAlias
+from typing import Final, Protocol
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.execution.combined_iterators import IntersectionIterator, TermSetIterator, UnionIterator
@@ -70,7 +70,7 @@ class Formula(IntEnum):
 #: A part: its kind; its weight, or the score of listed and marked documents; its postings, numbers, marks or children;
 #: the fields of a word (0: all), the slop of a phrase or the number of disjoint forms; the IDF of a word.  A form with
 #: gains has the pair of its postings and these.
-Plan: TypeAlias = tuple[Kind, float, object, int, float]
+type Plan = tuple[Kind, float, object, int, float]
 
 
 class NativeMatcher(Protocol):

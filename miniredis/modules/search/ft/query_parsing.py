@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.chinese import segmenter_for
@@ -30,7 +30,7 @@ SHORT_TEXT: Final = 1000
 MAX_CACHED_TEXT: Final = 200
 NO_STOPWORDS: Final[frozenset[bytes]] = frozenset()
 
-Opener: TypeAlias = Callable[[Entry], SlicedQuery]
+type Opener = Callable[[Entry], SlicedQuery]
 
 
 def parser_for(text: bytes, definition: Definition, stopwords: frozenset[bytes], request: SearchRequest) -> QueryParser:

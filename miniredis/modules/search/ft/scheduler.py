@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from enum import Enum, auto
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from mypy_extensions import mypyc_attr
 from twisted.internet.defer import Deferred
@@ -34,7 +34,7 @@ class StepKind(Enum):
 
 
 #: What a query yields after a step: None, a `StepKind`, or a Deferred that must fire before the next step.
-QuerySteps: TypeAlias = Iterator["Deferred[None] | StepKind | None"]
+type QuerySteps = Iterator[Deferred[None] | StepKind | None]
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

@@ -7,7 +7,7 @@ IDs of its terms (a forward index), so that the document frequencies are right a
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, Protocol, TypeAlias, cast
+from typing import Final, Protocol, cast
 
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.datatypes.table import Table
@@ -26,7 +26,7 @@ FREED_IN_A_STEP: Final = 8
 
 #: For `add_texts`: a text, the `text_number` of its field, the gain of a word and of a stem, whether its words have
 #: stems, and the positions that are left out before it.  Letters beyond ASCII must be in lower case.
-Text: TypeAlias = tuple[bytes, int, int, int, bool, int]
+type Text = tuple[bytes, int, int, int, bool, int]
 
 
 class Lexicon(Protocol):
