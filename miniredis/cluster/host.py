@@ -75,6 +75,8 @@ class EngineEnvironment(Environment):
         self._was_synced = False
         #: When this replica was last in step with any primary; -1: not since it became a replica.
         self._in_step_ms = -1
+        #: Whether the link was up when the source of the data was last noted.
+        self._was_in_step = False
         #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self.begun_ms = 0
@@ -269,7 +271,8 @@ class EngineEnvironment(Environment):
         if replication is None or self.view is None or not self.has_begun:
             return
         head = self.view.myself.head()
-        is_same_history = head.id == replication.data_source and self.offset() <= head.offset
+        was_in_step, self._was_in_step = self._was_in_step, replication.is_link_up()
+        is_same_history = head.id == replication.data_source and (was_in_step or self.offset() <= head.offset)
         if self.view.myself.is_primary or replication.is_link_up() or is_same_history:
             replication.data_source, replication.data_epoch = head.id, head.config_epoch
 

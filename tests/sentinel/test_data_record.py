@@ -1851,3 +1851,32 @@ async def test_a_copy_for_a_backup_does_not_make_a_restarted_primary_forget_its_
     backup.send("SYNC")
     await site.sleep(0.5)
     assert int(primary.figure("master_repl_offset")) > 9999
+
+
+@pytest.mark.medium
+async def test_a_link_that_ends_just_after_a_rise_of_the_epoch_records_that_epoch(site):
+    _, _, primary, ahead, lagging = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=0)
+    await primary.run("SET a v", "WAIT 2 0")
+    await cut_off(lagging)
+    await site.sleep(1)
+    await primary.run(f"SET a {'v' * 999}", "WAIT 1 0")
+    for each in (ahead, lagging):
+        known = each.engine.parts.find(Cluster).view.myself.primary
+        known.config_epoch, known.offset = 99, int(lagging.figure("slave_repl_offset"))  # its last message
+    primary.kill()
+    assert await elected(site, ahead, lagging) is ahead
+
+
+@pytest.mark.medium
+async def test_a_stuck_replica_says_that_it_has_missed_a_failover(site):
+    *others, old, new, stale = await site.start_cluster(0, 0, 2, **LOG)
+    await old.run("SET a v", "WAIT 2 0")
+    await cut_off(stale)
+    await swap_roles(new)
+    await old.shows(30, master_link_status="up")
+    await stale.shows(30, master_host=new.host)
+    for each in (*others, new):
+        each.kill()
+    await site.until(lambda: all(b"cluster_failover_stuck" in each.peek("INFO problems") for each in (old, stale)), 30)
+    assert b"has missed a failover" in stale.peek("INFO problems")
+    assert b"has missed a failover" not in old.peek("INFO problems")

@@ -39,16 +39,22 @@ MAX_MISSED_EPOCHS = 511
 
 
 def missed_epochs(view: ClusterView) -> int:
-    """How far the config epoch of our failed primary is above that of our data, if a failover lies between them."""
+    """What counts for our rank in an election: `epochs_behind`, or the most for data of which nothing is known."""
     primary = view.myself.primary
     if primary is None or not primary.has_failed or any(each.server_kind() for each in primary.replicas):
         return 0
-    (source, epoch), offset = view.world.data_source(), view.world.offset()
-    if not source:
-        return 0 if offset else MAX_MISSED_EPOCHS
-    if source == primary.id and not 0 < primary.offset < offset:  # we can lead it only if it was replaced for a while
+    if not view.world.data_source()[0] and not view.world.offset():
+        return MAX_MISSED_EPOCHS
+    return min(epochs_behind(view, primary), MAX_MISSED_EPOCHS)
+
+
+def epochs_behind(view: ClusterView, primary: ClusterNode) -> int:
+    """How far the config epoch of our primary is above that of our data, if a failover lies between them."""
+    source, epoch = view.world.data_source()
+    # We can lead the source of our data only if it was replaced for a while.
+    if not source or (source == primary.id and not 0 < primary.offset < view.world.offset()):
         return 0
-    return min(max(primary.config_epoch - epoch, 0), MAX_MISSED_EPOCHS)
+    return max(primary.config_epoch - epoch, 0)
 
 
 class Obstacle(StrEnum):
