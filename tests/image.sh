@@ -1,9 +1,11 @@
 #!/bin/sh
 # `make image`: build the Dockerfile with buildah, and use the server in it: image.sh PYTHON.  It needs root.
-# A Debian with Python from debootstrap stands in for the base image, so that neither a registry nor a daemon is needed.
+# A Debian from debootstrap with conda-forge's Python stands in for the base image, so that neither a registry nor a
+# daemon is needed.
 set -eu
 folder=$PWD/build/image
 base=$folder/base
+python=$folder/python
 certificates=/etc/ssl/certs/ca-certificates.crt
 buildah="buildah --storage-driver vfs --root $folder/storage --runroot $folder/run"
 export BUILDAH_ISOLATION=chroot
@@ -12,15 +14,16 @@ trap 'rm -rf "$folder/storage" "$folder/run"' EXIT
 
 if [ ! -d "$base" ]; then
     rm -rf "$base.new"
-    debootstrap --variant=minbase --include=ca-certificates,python-is-python3,python3-dev,python3-pip \
-        bookworm "$base.new" >"$folder/debootstrap.log"
-    rm "$base.new"/usr/lib/python3*/EXTERNALLY-MANAGED "$base.new"/var/cache/apt/archives/*.deb
+    debootstrap --variant=minbase --include=ca-certificates bookworm "$base.new" >"$folder/debootstrap.log"
+    rm "$base.new"/var/cache/apt/archives/*.deb
     mv "$base.new" "$base"
 fi
+[ -x "$python/bin/python" ] || "$1" tests/latest_python.py "$python"
 container=$($buildah from scratch)
 $buildah add -q "$container" "$base" /
+$buildah add -q "$container" "$python" "$python"
 $buildah add -q "$container" $certificates $certificates
-$buildah config --env PIP_CERT=$certificates --env PATH=/usr/local/bin:/usr/sbin:/usr/bin "$container"
+$buildah config --env PIP_CERT=$certificates --env PATH="$python"/bin:/usr/local/bin:/usr/sbin:/usr/bin "$container"
 $buildah commit -q --rm "$container" "$(sed -n 's/^FROM \([^ ]*\)$/\1/p' Dockerfile)"
 
 $buildah build --pull-never --format docker -t miniredis . >"$folder/build.log" 2>&1 || {

@@ -15,7 +15,7 @@ from types import ModuleType
 
 SOURCES = Path(__file__).resolve().parent.parent / "native"
 KEPT = SOURCES.parent / "build" / "native-for-tests"
-COMPILER = (sysconfig.get_config_var("CC") or "cc").split()
+COMPILER = (os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc").split()
 
 
 def _file_name(name: str) -> str:
