@@ -8,7 +8,7 @@ from typing import Final
 from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.ownership.record import Kind, slots_of
-from miniredis.cluster.protocol.elections import Obstacle, epochs_behind
+from miniredis.cluster.protocol.elections import Obstacle, fuller_siblings, later_siblings
 from miniredis.cluster.protocol.membership import OWN_ID
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, NOFAILOVER, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import Ranges, mask_of, ranges_of
@@ -284,8 +284,12 @@ class ClusterHealth:
         if not remedy and self.world.is_synchronous():  # an election would wait for the group
             remedy = "Start the missing nodes.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER to a replica "
             remedy += "with replica_has_data:1, and then SYNCGROUP FORCE if it lists sync_takeover."
-        if len(primary.replicas) > 1 and epochs_behind(self.view, primary) and not self.world.lacks_data():
-            detail += " This replica has missed a failover and the writes since, so prefer one that has not."
+        if later := later_siblings(self.view, self.view.myself):
+            detail += (
+                f" This replica has missed a failover and the writes since, so prefer {_address(_fullest(later))}."
+            )
+        elif fuller := fuller_siblings(self.view):
+            detail += f" Another replica has later writes than this one, so prefer {_address(_fullest(fuller))}."
         cause = f"The primary of this node has failed, and no replica has taken over. {detail}"
         yield Finding(NO_TAKEOVER, "", cause, self._rivalry(primary) + (remedy or NO_TAKEOVER.remedy))
 
@@ -305,6 +309,10 @@ class ClusterHealth:
         if all(replica.flags & NOFAILOVER for replica in head.replicas):
             cause = "No replica would replace the primary of this shard: all have cluster-replica-no-failover"
             yield Finding(NO_FAILOVER, "replicas", cause, "Set cluster-replica-no-failover no on one of them.")
+
+
+def _fullest(nodes: list[ClusterNode]) -> ClusterNode:
+    return max(nodes, key=lambda node: node.offset)
 
 
 def _address(node: ClusterNode) -> str:

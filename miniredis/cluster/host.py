@@ -75,8 +75,6 @@ class EngineEnvironment(Environment):
         self._was_synced = False
         #: When this replica was last in step with any primary; -1: not since it became a replica.
         self._in_step_ms = -1
-        #: Whether the link was up when the source of the data was last noted.
-        self._was_in_step = False
         #: Whether the start with the primary of nodes.conf is over.
         self.has_begun = False
         self.begun_ms = 0
@@ -266,15 +264,12 @@ class EngineEnvironment(Environment):
             self._was_synced, self._in_step_ms = True, replication.link_down_since_ms()
 
     def note_data_source(self) -> None:
-        """Record whose stream our data is from.  That primary's epoch may rise without a failover, as for new slots."""
-        replication = self.engine.role.replication
-        if replication is None or self.view is None or not self.has_begun:
+        """Record the history of our data for elections.  A primary that has just started may have been replaced."""
+        replication, view = self.engine.role.replication, self.view
+        if replication is None or view is None or not self.has_begun:
             return
-        head = self.view.myself.head()
-        was_in_step, self._was_in_step = self._was_in_step, replication.is_link_up()
-        is_same_history = head.id == replication.data_source and (was_in_step or self.offset() <= head.offset)
-        if self.view.myself.is_primary or replication.is_link_up() or is_same_history:
-            replication.data_source, replication.data_epoch = head.id, head.config_epoch
+        if view.is_up if view.myself.is_primary else replication.is_link_up():
+            replication.data_source, replication.data_epoch = self.history(), view.myself.head().config_epoch
 
     def _adopt_shard_id(self, shard_id: bytes) -> None:
         """Give this node the shard ID of its primary.

@@ -1769,7 +1769,7 @@ async def test_a_higher_epoch_of_the_same_primary_is_no_missed_failover(site, is
 
 
 @pytest.mark.medium
-async def test_a_stop_just_after_a_sync_records_the_new_primary(site):
+async def test_a_stop_just_after_a_sync_records_the_new_history(site):
     _, _, _, new, replica = await site.start_cluster(0, 0, 2, **LOG)
     await cut_off(replica)
     await swap_roles(new)
@@ -1778,7 +1778,7 @@ async def test_a_stop_just_after_a_sync_records_the_new_primary(site):
     replica.engine.role.replication.on_link_changed.append(lambda: site.spawn(replica.replies("SHUTDOWN")))
     await site.until(lambda: not replica.is_up)
     text = b"".join(each.read_bytes() for each in sorted(replica.folder.glob("*/*.incr.aof")))
-    assert text.rpartition(b"#HASDATA:")[2].split()[0].endswith(new.node_id().encode())
+    assert text.rpartition(b"#HASDATA:")[2].split()[0].endswith(new.figure("master_replid").encode())
 
 
 async def test_a_restarted_primary_keeps_its_offset_while_it_follows_in_vain(site):
@@ -1854,7 +1854,7 @@ async def test_a_copy_for_a_backup_does_not_make_a_restarted_primary_forget_its_
 
 
 @pytest.mark.medium
-async def test_a_link_that_ends_just_after_a_rise_of_the_epoch_records_that_epoch(site):
+async def test_a_primary_that_dies_just_after_a_rise_of_its_epoch_is_followed_by_the_higher_offset(site):
     _, _, primary, ahead, lagging = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=0)
     await primary.run("SET a v", "WAIT 2 0")
     await cut_off(lagging)
@@ -1868,15 +1868,78 @@ async def test_a_link_that_ends_just_after_a_rise_of_the_epoch_records_that_epoc
 
 
 @pytest.mark.medium
-async def test_a_stuck_replica_says_that_it_has_missed_a_failover(site):
+@pytest.mark.parametrize("has_missed", [True, False], ids=["missed a failover", "lags"])
+async def test_a_stuck_replica_names_a_sibling_with_later_writes(site, has_missed):
     *others, old, new, stale = await site.start_cluster(0, 0, 2, **LOG)
     await old.run("SET a v", "WAIT 2 0")
     await cut_off(stale)
-    await swap_roles(new)
-    await old.shows(30, master_link_status="up")
-    await stale.shows(30, master_host=new.host)
-    for each in (*others, new):
+    await old.run("SET a w", "WAIT 1 0")
+    if has_missed:
+        await swap_roles(new)
+        old, new = new, old
+        await new.shows(30, master_link_status="up")
+        await stale.shows(30, master_host=old.host)
+    for each in (*others, old):
         each.kill()
-    await site.until(lambda: all(b"cluster_failover_stuck" in each.peek("INFO problems") for each in (old, stale)), 30)
-    assert b"has missed a failover" in stale.peek("INFO problems")
-    assert b"has missed a failover" not in old.peek("INFO problems")
+    await site.until(lambda: all(b"cluster_failover_stuck" in each.peek("INFO problems") for each in (new, stale)), 30)
+    assert b"so prefer %s:" % new.host.encode() in stale.peek("INFO problems")
+    assert (b"has missed a failover" in stale.peek("INFO problems")) == has_missed
+    assert b"so prefer" not in new.peek("INFO problems")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("story", ["way back", "unknown files", "higher epoch"])
+async def test_among_replicas_that_have_all_missed_a_failover_the_one_with_more_data_wins(site, story):
+    *others, first, second, good, stale = await site.start_cluster(0, 0, 3, **LOG, cluster_replica_validity_factor=0)
+    await first.run("SET a v", "WAIT 3 0")
+    await cut_off(stale)
+    if story == "unknown files":
+        stale.engine.role.replication.data_source = b""
+    if story == "way back":
+        await swap_roles(second)
+        first, second = second, first
+        await good.shows(30, master_host=first.host, master_link_status="up")
+    await first.repeat(f"SET a {'v' * 999}")
+    await site.sleep(1)
+    good.kill()
+    if story == "higher epoch":
+        await raise_epoch(first, others[0])
+    await swap_roles(second)
+    await site.sleep(1)
+    for each in others:
+        each.stall(3)
+    for each in (first, second):
+        each.kill()
+    await good.boot()
+    assert await elected(site, good, stale) is good
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize(
+    "settings", [{"availability_zone": "a"}, {"cluster_secret": "s" * 20}], ids=["zones", "secret"]
+)
+async def test_siblings_learn_their_positions_in_each_form_of_the_bus(site, settings):
+    _, _, primary, one, other = await site.start_cluster(0, 0, 2, **settings)
+    await primary.run("SET a v", "WAIT 2 0")
+    known = one.engine.parts.find(Cluster).view.find(other.node_id().encode())
+    known.position = None
+    await site.until(lambda: known.position and known.position.history == primary.figure("master_replid").encode())
+    other.kill()
+    await site.until(lambda: known.position is None, within_s=1)
+
+
+@pytest.mark.medium
+async def test_a_planned_failover_waits_until_a_former_primary_has_the_new_history(site):
+    _, _, old, new = await site.start_cluster(0, 0, 1, **LOG)
+    await old.run("SET a v", "WAIT 1 0")
+    await cut_off(new)
+    await old.run(f"SET a {'v' * 9999}")
+    old.kill()
+    await elected(site, new)
+    await new.repeat("SET a confirmed")
+    await old.boot(masteruser="nobody", masterauth="wrong")
+    await old.shows(30, master_host=new.host)
+    await site.sleep(1)
+    await old.run("CLUSTER FAILOVER")
+    await site.sleep(4)
+    assert new.is_primary

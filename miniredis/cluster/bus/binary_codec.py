@@ -26,13 +26,14 @@ from miniredis.cluster.protocol.messages import (
     Message,
     Ping,
     PingKind,
+    Position,
     Publish,
     StartFailover,
     Update,
     Vote,
     VoteRequest,
 )
-from miniredis.cluster.protocol.node import OWN_FLAGS
+from miniredis.cluster.protocol.node import OWN_FLAGS, READS_POSITIONS
 from miniredis.cluster.protocol.ranges import Ranges
 from miniredis.keyspace.slots import SLOTS
 
@@ -79,6 +80,8 @@ HAS_EXTENSIONS: Final = 4
 #: Says that the sender also reads lines; stored in bytes that Redis and Valkey leave unused.  An older miniredis reads
 #: only lines: the line feed makes it reject the frame at once instead of waiting for the end of a line.
 READS_LINES: Final = b"\nM1"
+#: The same mark from a sender with the flag READS_POSITIONS, for which the flags of Redis and Valkey have no room.
+READS_ALL_LINES: Final = READS_LINES + b"P"
 
 NO_NODE: Final = bytes(40)
 _NODE_ID: Final = re.compile(rb"[0-9a-f]{40}\Z")
@@ -155,6 +158,8 @@ def encode(message: Message, dialect: Dialect, wall_ms: int, by_tls: bool, tells
             return _frame(header, VOTE, b"", by_tls)
         case StartFailover(header=header):
             return _frame(header, START_FAILOVER, b"", by_tls)
+        case Position():
+            raise ValueError("only a node that reads lines asks for a position")
 
 
 def _frame(
@@ -169,10 +174,11 @@ def _frame(
 ) -> bytes:
     port, other_port = _in_order(header.port, header.tls_port, by_tls)
     marks |= IS_PAUSED * header.is_paused | IS_FORCED * header.is_forced
+    mark = READS_ALL_LINES if header.flags & READS_POSITIONS else READS_LINES
     start = HEADER.pack(
         SIGNATURE, HEADER.size + len(body), VERSION, port, kind, gossip, header.current_epoch, header.config_epoch,
         header.offset, header.node_id, bitmap_of(header.slots), header.primary_id, header.ip, extensions,
-        READS_LINES if tells_lines else b"", other_port, header.bus_port, header.flags & ~OWN_FLAGS | READS,
+        mark if tells_lines else b"", other_port, header.bus_port, header.flags & ~OWN_FLAGS | READS,
         not header.is_up, bytes([marks]),
     )  # fmt: skip
     return start + body
@@ -241,7 +247,7 @@ def decode(frame: bytes, wall_ms: int, by_tls: bool) -> tuple[Message | None, Di
         bool(frame[HEADER.size - 3] & HAS_EXTENSIONS), bool(header.flags & READS_LIGHT_PUBLISH),
         unused.startswith(READS_LINES),
     )  # fmt: skip
-    header.flags &= ~(READS | OWN_FLAGS)
+    header.flags = header.flags & ~(READS | OWN_FLAGS) | READS_POSITIONS * unused.startswith(READS_ALL_LINES)
     body = frame[HEADER.size :]
     if kind in (PING, PONG, MEET):
         end = gossip_count * GOSSIP.size

@@ -217,7 +217,7 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
     def write(self, message: Message) -> int:
         """Send a message; return its size in bytes."""
         if not self.writes_lines or (self.reads_binary and not holds_all(message)):
-            data = self.bus.frame_of(message, self.dialect, not self.has_received)
+            data = self.bus.frame_of(message, self.dialect, self.writes_lines or not self.has_received)
         elif self.seal is None:
             data = b"\n".join([*self.bus.lines_of(message), b""])
         else:
@@ -379,13 +379,13 @@ class Bus:
             self._lines = encode(message)
         return self._lines
 
-    def frame_of(self, message: Message, dialect: Dialect, is_first: bool) -> bytes:
+    def frame_of(self, message: Message, dialect: Dialect, tells_lines: bool) -> bytes:
         """The encoded frame of a message, cached because receivers with the same features get the same."""
         self._begin(message)
-        found = self._frames.get((dialect, is_first))
+        found = self._frames.get((dialect, tells_lines))
         if found is None:
-            found = binary_codec.encode(message, dialect, self.wall_ms(), self.uses_tls, tells_lines=is_first)
-            self._frames[dialect, is_first] = found
+            found = binary_codec.encode(message, dialect, self.wall_ms(), self.uses_tls, tells_lines=tells_lines)
+            self._frames[dialect, tells_lines] = found
         return found
 
     def _begin(self, message: Message) -> None:

@@ -23,6 +23,7 @@ from miniredis.cluster.protocol.messages import (
     Message,
     Ping,
     PingKind,
+    Position,
     Publish,
     StartFailover,
     Update,
@@ -46,6 +47,15 @@ _NODE_ID: Final = re.compile(rb"[0-9a-f]{40}\Z")
 _ADDRESS: Final = re.compile(rb"[0-9A-Za-z.:%_-]{1,64}\Z")
 _PLAIN: Final = re.compile(rb"[0-9A-Za-z._:-]{2,64}\Z")
 _KINDS: Final = (b"PING", b"PONG", b"MEET")
+_BODY_WORDS: Final = {
+    b"FAIL": 1,
+    b"ASKVOTE": 0,
+    b"VOTE": 0,
+    b"FAILOVER": 0,
+    b"UPDATE": 3,
+    b"PUBLISH": 3,
+    b"POSITION": 3,
+}
 
 
 class BadFrame(Exception):
@@ -217,6 +227,8 @@ def encode(message: Message) -> list[bytes]:
             return [b"%s UPDATE %s %s %d %s" % (VERSION, header, node_id, epoch, _slots(slots))]
         case StartFailover():
             return [b"%s FAILOVER %s" % (VERSION, header)]
+        case Position(history=history, epoch=epoch, may_stand=may_stand):
+            return [b"%s POSITION %s %s %d %d" % (VERSION, header, _text(history), epoch, may_stand)]
         case Publish():
             return _published(header, message)
 
@@ -298,8 +310,7 @@ class Decoder:
             if len(rest) > MAX_GOSSIP:
                 raise BadFrame("too much gossip")
             return Ping(header, PingKind(_KINDS.index(kind)), [_read_gossip(word) for word in rest])
-        wanted = {b"FAIL": 1, b"ASKVOTE": 0, b"VOTE": 0, b"FAILOVER": 0, b"UPDATE": 3, b"PUBLISH": 3}.get(kind)
-        if wanted != len(rest):
+        if _BODY_WORDS.get(kind) != len(rest):
             raise BadFrame("a frame of the wrong form")
         if kind == b"FAIL":
             return Fail(header, _read_id(rest[0]))
@@ -311,6 +322,8 @@ class Decoder:
             return StartFailover(header)
         if kind == b"UPDATE":
             return Update(header, _read_id(rest[0]), _read_number(rest[1]), _read_slots(rest[2]))
+        if kind == b"POSITION":
+            return Position(header, _read_text(rest[0]), _read_number(rest[1]), bool(_read_number(rest[2], 1)))
         return self._read_piece(header, rest, is_known)
 
     def _read_piece(self, header: Header, rest: list[bytes], is_known: bool) -> Message | None:

@@ -10,11 +10,11 @@ A vote is saved to disk before it is sent, and so is the epoch of a replica's el
 or be a candidate twice in an epoch.  With min-sync-replicas the winner also needs a takeover within its shard, which
 replication/synchronous/group.py explains.
 
-Replicas rank by their offsets, but an offset from before the last failover counts another history.  So a replica that
-has missed a failover tells its siblings by how many config epochs, and those with fewer go first.  The headers of the
-bus have no field for that, so it is in the highest bits of the offset while the primary has failed.  Release 0.8 takes
-such a replica for the best one, which therefore waits until all others have had their turn.  Beside a sibling that
-runs Redis or Valkey only offsets count, since all must rank alike.
+Replicas rank by their offsets, as in Redis.  But an offset from before a failover counts another history, so siblings
+tell each other their `Position`.  A replica is *outdated* if another one has a different replication ID and a higher
+config epoch.  Either alone proves nothing: the ID also changes at a restart, and the epoch when slots are imported.  An
+outdated replica stands after all others.  Redis and release 0.8 tell no position, and neither do their files, so such
+a replica is never outdated and outdates none.
 """
 
 from __future__ import annotations
@@ -33,28 +33,26 @@ DELAY_SHARE = 30
 #: Redis waits up to a second, and a second more for each rank, whatever the node timeout.
 REDIS_RANK_MS = 1200
 MIN_ELECTION_MS = 2000
-#: What each missed epoch adds to the offset in a header, and how many fit into its 63 bits.
-MISSED_EPOCH = 1 << 54
-MAX_MISSED_EPOCHS = 511
 
 
-def missed_epochs(view: ClusterView) -> int:
-    """What counts for our rank in an election: `epochs_behind`, or the most for data of which nothing is known."""
-    primary = view.myself.primary
-    if primary is None or not primary.has_failed or any(each.server_kind() for each in primary.replicas):
-        return 0
-    if not view.world.data_source()[0] and not view.world.offset():
-        return MAX_MISSED_EPOCHS
-    return min(epochs_behind(view, primary), MAX_MISSED_EPOCHS)
+def later_siblings(view: ClusterView, node: ClusterNode) -> list[ClusterNode]:
+    """The replicas of our primary that outdate `node`."""
+    history, epoch = _source_of(view, node)
+    sources = [(each, _source_of(view, each)) for each in view.myself.head().replicas] if history else []
+    return [each for each, (other, other_epoch) in sources if other not in (b"", history) and other_epoch > epoch]
 
 
-def epochs_behind(view: ClusterView, primary: ClusterNode) -> int:
-    """How far the config epoch of our primary is above that of our data, if a failover lies between them."""
-    source, epoch = view.world.data_source()
-    # We can lead the source of our data only if it was replaced for a while.
-    if not source or (source == primary.id and not 0 < primary.offset < view.world.offset()):
-        return 0
-    return max(primary.config_epoch - epoch, 0)
+def fuller_siblings(view: ClusterView) -> list[ClusterNode]:
+    """The replicas of our primary that have more of the same history than we have."""
+    history, offset = view.world.data_source()[0], view.world.offset()
+    ahead = [each for each in view.myself.head().replicas if each is not view.myself and each.offset > offset]
+    return [each for each in ahead if history and _source_of(view, each)[0] == history]
+
+
+def _source_of(view: ClusterView, node: ClusterNode) -> tuple[bytes, int]:
+    if node is view.myself:
+        return view.world.data_source()
+    return (b"", -1) if node.position is None else (node.position.history, node.position.epoch)
 
 
 class Obstacle(StrEnum):
@@ -159,6 +157,9 @@ class Election:
         if voter.is_primary and voter.slots and self.was_asked and header.current_epoch >= self.epoch:
             self.voters.add(voter.id)
 
+    def may_stand(self) -> bool:
+        return self.obstacle not in (Obstacle.DATA_AGE, Obstacle.UNFIT, Obstacle.NO_DATA, Obstacle.NO_KEYS)
+
     def delay_ms(self) -> int:
         return min(self.view.world.settings.node_timeout_ms // DELAY_SHARE, DELAY_MS)
 
@@ -199,8 +200,8 @@ class Election:
             return Action.ANNOUNCE
         if not self.was_asked and not is_manual:
             rank = self._own_rank()
-            if rank > self.rank:
-                self.starts_ms += (rank - self.rank) * self._rank_ms()
+            if rank != self.rank:
+                self.starts_ms = max(self.starts_ms + (rank - self.rank) * self._rank_ms(), now_ms)
                 self.rank = rank
         if now_ms < self.starts_ms:
             return self._blocked_by(Obstacle.WAITING_DELAY)
@@ -252,11 +253,16 @@ class Election:
 
     def _own_rank(self) -> int:
         """The number of turns before ours: one for each sibling that has received more of the primary's data."""
-        rivals, missed = [each for each in self._siblings() if not each.flags & NOFAILOVER], missed_epochs(self.view)
-        own = -missed, self.view.world.offset()
-        peers = [each for each in rivals if (each.missed_epochs > 0) == (missed > 0)]
-        rank = sum((-each.missed_epochs, each.offset) > own for each in peers)
-        return rank + len(rivals) + 1 if missed and any(each.offset for each in rivals) else rank
+        rivals = [each for each in self._siblings() if not each.flags & NOFAILOVER]
+        ahead = [each for each in rivals if each.offset > self.view.world.offset()]
+        if self._is_outdated(self.view.myself):
+            return len(rivals) + 1 + len(ahead)
+        # Redis and release 0.8 also wait for outdated siblings, so we must count those if another one goes first.
+        return 0 if all(map(self._is_outdated, ahead)) else len(ahead)
+
+    def _is_outdated(self, node: ClusterNode) -> bool:
+        later = [each for each in later_siblings(self.view, node) if not each.flags & NOFAILOVER]
+        return any(each is self.view.myself or (each.position and each.position.may_stand) for each in later)
 
     def _rank_ms(self) -> int:
         has_redis = any(each.server_kind() == b"redis" for each in self._siblings())

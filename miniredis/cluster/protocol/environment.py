@@ -100,8 +100,12 @@ class Environment:
         """Whether this replica has never had the data of its shard.  Only an operator may promote it then."""
         return False
 
+    def is_in_step(self) -> bool:
+        """Whether this replica receives the stream of its primary."""
+        return True
+
     def data_source(self) -> tuple[bytes, int]:
-        """The ID and the config epoch of the primary whose stream our data is from; empty and -1 if unknown."""
+        """The replication ID of our data, and the config epoch of its primary; empty and -1 if they are unknown."""
         return b"", -1
 
     def is_empty_since_start(self) -> bool:

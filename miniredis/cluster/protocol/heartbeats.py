@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from itertools import groupby
 
-from miniredis.cluster.protocol.elections import MISSED_EPOCH
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.messages import (
     Header,
@@ -57,7 +56,7 @@ class Heartbeats(Sender):
     def link_lost(self, link: Link) -> None:
         node = link.node
         if node is not None and node.link is link:
-            node.link = None
+            node.link = node.position = None
             node.ping_sent_ms = node.ping_sent_ms or self.world.now_ms()
             if node.is_in_handshake and link.began_with_meet:
                 node.flags |= MEET  # unanswered: it must be sent again
@@ -97,7 +96,7 @@ class Heartbeats(Sender):
                 if silent_ms > half_ms or unanswered_ms > settings.node_timeout_ms:
                     # The link itself may be broken.
                     link.close()
-                    node.link = None
+                    node.link = node.position = None
             if node.ping_sent_ms:
                 self.failures.check_node(node, now_ms)
 
@@ -142,7 +141,7 @@ class Heartbeats(Sender):
         if header.config_epoch > sender.config_epoch and not header.primary_id:
             sender.config_epoch = header.config_epoch
             view.save_later(sync=True)
-        sender.missed_epochs, sender.offset = divmod(header.offset, MISSED_EPOCH)
+        sender.offset = header.offset
         sender.announced_epoch, sender.announced_slots = header.config_epoch, header.slots
         sender.is_unsaved = header.flags & CANNOT_VOTE != 0
         # A node opens links only to those that it knows.

@@ -64,7 +64,8 @@ class ManualFailover:
             self.reset()
         if not self.is_on() or self.may_start or self.primary_offset < 0 or self.view.myself.is_primary:
             return
-        # A primary counts no offset before its first replica, so the offset alone proves nothing.
-        if self.view.world.offset() >= self.primary_offset and not self.view.world.lacks_data():
+        world, lead = self.view.world, self.view.world.offset() - self.primary_offset
+        # A primary counts no offset before its first replica, and without a link a higher one is of another history.
+        if (lead == 0 or (lead > 0 and world.is_in_step())) and not world.lacks_data():
             self.may_start = True
             self.view.world.log("notice", "All primary replication stream processed, manual failover can start.")

@@ -123,4 +123,14 @@ class StartFailover:
     header: Header
 
 
-Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover
+@dataclass(slots=True)
+class Position:
+    """A replica tells a sibling which history its offset counts.  Only lines have this message."""
+
+    header: Header
+    history: bytes  # a replication ID; empty if it is unknown
+    epoch: int  # the config epoch that the primary of that history had
+    may_stand: bool  # nothing is known that keeps it from an election
+
+
+Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover | Position

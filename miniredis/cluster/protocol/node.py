@@ -8,7 +8,7 @@ from miniredis.cluster.protocol.client_address import SAME_AS_NODES
 from miniredis.cluster.protocol.ranges import Ranges, ranges_of, toggled
 
 if TYPE_CHECKING:  # each server imports this module, but only the nodes of a cluster send messages
-    from miniredis.cluster.protocol.messages import Message
+    from miniredis.cluster.protocol.messages import Message, Position
 
 # Flags of a node; the numbers are those of Redis's bus.
 PRIMARY: Final = 1
@@ -25,7 +25,9 @@ NOFAILOVER: Final = 512
 CANNOT_VOTE: Final = 1 << 15
 #: Likewise: the sender does not know the receiver.
 TO_STRANGER: Final = 1 << 14
-OWN_FLAGS: Final = CANNOT_VOTE | TO_STRANGER
+#: The sender reads the message `Position`, which release 0.8 would refuse.
+READS_POSITIONS: Final = 1 << 13
+OWN_FLAGS: Final = CANNOT_VOTE | TO_STRANGER | READS_POSITIONS
 
 FLAG_NAMES: Final = (
     (MYSELF, b"myself"),
@@ -66,7 +68,7 @@ class ClusterNode:
         "knows_us",
         "link",
         "link_failure",
-        "missed_epochs",
+        "position",
         "offset",
         "orphaned_ms",
         "ping_sent_ms",
@@ -116,7 +118,7 @@ class ClusterNode:
         self.voted_ms = 0  # when we last voted for one of its replicas
         self.orphaned_ms = 0  # since when it has had no working replica
         self.offset = 0
-        self.missed_epochs = 0  # as elections.py explains
+        self.position: Position | None = None  # of a sibling that we have a link to
         #: The primaries that reported it as failing, and when.
         self.failure_reports: dict[bytes, int] = {}
         self.link: Link | None = None  # the link that we opened

@@ -15,6 +15,7 @@ from miniredis.cluster.protocol.messages import (
     Message,
     Ping,
     PingKind,
+    Position,
     Publish,
     StartFailover,
     Update,
@@ -25,6 +26,7 @@ from miniredis.cluster.protocol.node import (
     MYSELF,
     NOFAILOVER,
     PRIMARY,
+    READS_POSITIONS,
     REPLICA,
     ClusterNode,
     Link,
@@ -77,9 +79,17 @@ class Participant(Heartbeats):
             self._note_received(sender, link, header)
         if isinstance(message, Ping):
             self._receive_ping(link, message, sender)
+            if sender is not None and message.header.flags & READS_POSITIONS:
+                self._tell_position(sender, link)
         elif sender is not None:
             self._receive_other(message, sender)
         self.settle()
+
+    def _tell_position(self, node: ClusterNode, link: Link) -> None:
+        """Answer each ping of a sibling: the one that begins its election, too."""
+        if node.primary is not None and node.primary is self.myself.primary:
+            history, epoch = (b"", 0) if self.world.lacks_data() else self.world.data_source()
+            self.send(link, Position(self.header(), history, max(epoch, 0), self.election.may_stand()))
 
     def _receive_other(self, message: Message, sender: ClusterNode) -> None:
         view = self.view
@@ -116,6 +126,8 @@ class Participant(Heartbeats):
                 if self.manual.pause_primary(sender):
                     # The ping contains the pause and our offset.
                     self.ping(sender)
+            case Position():
+                sender.position = message
 
     # -- time
 

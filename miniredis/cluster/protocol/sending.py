@@ -6,7 +6,6 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.cluster.protocol import messages
-from miniredis.cluster.protocol.elections import MISSED_EPOCH, missed_epochs
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.failures import FailureDetector
 from miniredis.cluster.protocol.manual_failover import ManualFailover
@@ -17,6 +16,7 @@ from miniredis.cluster.protocol.messages import (
     Message,
     Ping,
     PingKind,
+    Position,
     Publish,
     StartFailover,
     Update,
@@ -25,6 +25,7 @@ from miniredis.cluster.protocol.messages import (
 )
 from miniredis.cluster.protocol.node import (
     CANNOT_VOTE,
+    READS_POSITIONS,
     ClusterNode,
     Link,
 )
@@ -59,6 +60,8 @@ def kind_name(message: Message) -> str:
             return "update"
         case StartFailover():
             return "mfstart"
+        case Position():
+            return "position"
 
 
 class Sender:
@@ -85,13 +88,12 @@ class Sender:
         world = self.world
         if myself.is_primary:
             myself.offset = world.offset()
-        flags = myself.flags | (CANNOT_VOTE if myself.is_unsaved else 0)
-        offset = world.offset() + missed_epochs(view) * MISSED_EPOCH
+        flags = myself.flags | READS_POSITIONS | (CANNOT_VOTE if myself.is_unsaved else 0)
         return Header(
             myself.id, flags, myself.port, myself.tls_port, myself.bus_port, world.settings.ip,
             myself.hostname, myself.human_name, myself.shard_id,
             myself.primary.id if myself.primary is not None else b"",
-            view.current_epoch, head.config_epoch, offset, head.ranges, view.is_up,
+            view.current_epoch, head.config_epoch, world.offset(), head.ranges, view.is_up,
             myself.is_primary and self.manual.is_on() and not world.is_moving_keys(),
             client=world.settings.client, zone=world.settings.zone, secret=view.internal_secret,
         )  # fmt: skip

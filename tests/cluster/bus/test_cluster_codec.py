@@ -18,6 +18,7 @@ from miniredis.cluster.protocol.messages import (
     Message,
     Ping,
     PingKind,
+    Position,
     Publish,
     StartFailover,
     Update,
@@ -106,7 +107,17 @@ def test_published_messages_are_encoded_in_parts_and_joined(channel: bytes, payl
     assert there_and_back(message) == message
 
 
-@pytest.mark.parametrize("message", [Fail(HEADER, OTHER), VoteRequest(HEADER), Vote(HEADER), StartFailover(HEADER)])
+@pytest.mark.parametrize(
+    "message",
+    [
+        Position(HEADER, OTHER, 7, True),
+        Position(HEADER, b"", 0, False),
+        Fail(HEADER, OTHER),
+        VoteRequest(HEADER),
+        Vote(HEADER),
+        StartFailover(HEADER),
+    ],
+)
 def test_short_messages_decode_to_the_encoded_message(message: Message) -> None:
     assert there_and_back(message) == message
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from types import SimpleNamespace as Stub
 
-from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter, missed_epochs
+from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter
 from miniredis.cluster.protocol.failures import FailureDetector
+from miniredis.cluster.protocol.messages import Position
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, PRIMARY, REPLICA, ClusterNode
 from miniredis.cluster.protocol.ranges import ranges_of
 from miniredis.cluster.protocol.view import ClusterView
@@ -157,40 +158,51 @@ def test_a_candidate_waits_for_each_sibling_with_more_data():
         assert election.step(False) == Action.ASK
 
 
-def test_candidates_rank_by_their_missed_epochs_before_their_offsets():
-    for own_epoch, missed, offset, flags, rank in [
-        (1000, 1, 51, REPLICA, 0),
-        (1001, 0, 51, REPLICA, 1),
-        (0, 0, 49, REPLICA, 2),
-        (0, 0, 0, REPLICA, 0),
-        (999, 0, 51, REPLICA, 2),
-        (998, 1, 49, REPLICA, 3),
-        (998, 2, 50, REPLICA, 2),
-        (998, 2, 51, REPLICA, 3),
-        (998, 3, 51, REPLICA, 2),
-        (0, 511, 49, REPLICA, 2),
-        (998, 1, 51, REPLICA | NOFAILOVER, 0),
+def sibling_of(scene, offset, history=None, epoch=0, may_stand=True, flags=REPLICA):
+    node = ClusterNode(b"%d" % len(scene.failed.replicas), flags, 0)
+    node.offset, node.position = offset, None if history is None else Position(None, history, epoch, may_stand)
+    scene.failed.replicas.append(node)
+
+
+def test_only_another_history_with_a_higher_epoch_counts_before_the_offset():
+    """The candidate has the offset 50 and the epoch 7."""
+    for history, siblings, rank in [
+        (b"h", [(51, b"old", 6)], 0),
+        (b"h", [(49, b"new", 8)], 2),
+        (b"h", [(51, b"new", 8)], 3),
+        (b"h", [(51, b"h", 6)], 1),
+        (b"h", [(49, b"h", 8)], 0),
+        (b"h", [(51, b"restarted", 7)], 1),
+        (b"h", [(49, b"restarted", 7)], 0),
+        (b"h", [(49, b"", 8)], 0),
+        (b"h", [(51, b"", 0)], 1),
+        (b"h", [(51,)], 1),
+        (b"", [(49, b"new", 8)], 0),
+        (b"", [(51, b"old", 6)], 1),
+        (b"h", [(49, b"new", 8, False)], 0),
+        (b"h", [(49, b"new", 8, True, REPLICA | NOFAILOVER)], 0),
+        (b"h", [(51, b"h", 7, True, REPLICA | NOFAILOVER)], 0),
+        (b"h", [(99, b"old", 6), (51,)], 2),
+        (b"h", [(99, b"old", 6), (49,)], 0),
+        (b"", [(99, b"old", 6), (49, b"new", 8)], 0),
     ]:
-        scene = Scene("candidate", failed__config_epoch=1000, data_source=lambda epoch=own_epoch: (b"o", epoch))
-        scene.sibling.missed_epochs, scene.sibling.offset, scene.sibling.flags = missed, offset, flags
+        scene = Scene("candidate", data_source=lambda history=history: (history, 7))
+        scene.failed.replicas.remove(scene.sibling)
+        for each in siblings:
+            sibling_of(scene, *each)
         election = Election(scene)
-        assert (election.step(False), election.rank) == (Action.ANNOUNCE, rank), (own_epoch, missed, offset)
+        assert (election.step(False), election.rank) == (Action.ANNOUNCE, rank), (history, siblings)
 
 
-def test_what_counts_as_missed_epochs():
-    for source, changes, missed in [
-        (b"o", {}, 2),
-        (b"o", {"failed__flags": PRIMARY}, 0),
-        (b"o", {"sibling__link": Stub(server_kind=lambda: b"valkey")}, 0),
-        (b"f", {}, 0),
-        (b"f", {"failed__offset": 50}, 0),
-        (b"f", {"failed__offset": 49}, 2),
-        (b"f", {"failed__offset": 1}, 2),
-        (b"", {}, 0),
-        (b"", {"received": 0}, 511),
-    ]:
-        scene = Scene("candidate", failed__config_epoch=9, data_source=lambda each=source: (each, 7), **changes)
-        assert missed_epochs(scene) == missed, (source, changes)
+def test_an_outdated_candidate_stops_waiting_when_the_later_sibling_is_gone():
+    scene = Scene("candidate")
+    scene.sibling.position = Position(None, b"new", 8, True)
+    election = Election(scene)
+    election.step(False)
+    scene.now += election.delay_ms()
+    assert election.step(False) == Action.NONE
+    scene.sibling.position = None
+    assert election.step(False) == Action.ASK
 
 
 def test_a_candidate_leaves_a_redis_with_more_data_the_second_that_it_may_wait():

@@ -125,7 +125,7 @@ if os.environ.get("SIMULATED_POLLING") == "kqueue":
     select.kqueue, select.kevent = Kqueue, Event
     select.KQ_FILTER_READ, select.KQ_FILTER_WRITE = READ, WRITE
     select.KQ_EV_ADD, select.KQ_EV_DELETE, select.KQ_EV_EOF = ADD, DELETE, 0x8000
-sys.modules.pop("selectors")  # it chooses its classes when it is imported
+sys.modules.pop("selectors", None)  # it chooses its classes when it is imported
 fcntl.F_FULLFSYNC, fcntl.fcntl, os.fsync, os.stat = F_FULLFSYNC, control_file, sync, stat
 resource.getrlimit, resource.setrlimit = getrlimit, setrlimit
 setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, resource.RLIM_INFINITY))
