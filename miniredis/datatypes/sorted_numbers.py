@@ -41,7 +41,7 @@ class SortedNumbers:
         """Remove a number that is in the set."""
         place = bisect_left(self._lasts, number)
         block = self._blocks[place]
-        del block[bisect_left(block, number)]
+        block.pop(bisect_left(block, number))  # `del` keeps the room in Python 3.14
         if block:
             self._lasts[place] = block[-1]
         else:

@@ -95,7 +95,7 @@ class PairsInPython:
         pair = (cast(float, score), member)
         at = self._block_of(pair)
         block = self._blocks[at]
-        del block[bisect_left(block, pair)]
+        block.pop(bisect_left(block, pair))  # `del` keeps the room in Python 3.14
         if not block:
             del self._blocks[at]
         return True

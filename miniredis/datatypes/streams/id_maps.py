@@ -70,7 +70,7 @@ class IdMapInPython:
         if old is not None:
             chunk = bisect_right(self._lowest, key) - 1
             keys = self._chunks[chunk]
-            del keys[bisect_left(keys, key)]
+            keys.pop(bisect_left(keys, key))  # `del` keeps the room in Python 3.14
             if keys:
                 self._lowest[chunk] = keys[0]
             else:

@@ -151,7 +151,7 @@ class VectorElements(ModuleValue):
         self._free.append(label)
         self._text_bytes -= _object_bytes(element)
         if self._sorted is not None:
-            del self._sorted[bisect_left(self._sorted, element)]
+            self._sorted.pop(bisect_left(self._sorted, element))  # `del` keeps the room in Python 3.14
         return True
 
     def set_attributes(self, label: int, attributes: bytes | None) -> None:

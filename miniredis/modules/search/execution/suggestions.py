@@ -58,7 +58,7 @@ class Suggestions:
         if entry is None:
             return False
         self.size -= _size(text, entry.payload)
-        del self._sorted[bisect_left(self._sorted, (_folded(text), text))]
+        self._sorted.pop(bisect_left(self._sorted, (_folded(text), text)))  # `del` keeps the room in Python 3.14
         if 4 * len(self.entries) < self._most:  # a dict does not shrink by itself; running queries refer to this one
             rest = self.entries.copy()
             self.entries.clear()

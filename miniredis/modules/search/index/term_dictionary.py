@@ -68,7 +68,7 @@ class TermDictionary:
         place = bisect_left(block, term)
         if place == len(block) or block[place] != term:
             return
-        del block[place]
+        block.pop(place)  # `del` keeps the room in Python 3.14
         self.size -= 1
         if block:
             self._lasts[at] = block[-1]
