@@ -13,6 +13,7 @@ from miniredis.cluster.ownership.held_slots import HeldSlots
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, parse_record, ranges_in, slots_of
 from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.environment import Environment, Settings
+from miniredis.cluster.protocol.messages import DataSource
 from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.cluster.protocol.view import ClusterView
@@ -288,9 +289,11 @@ class EngineEnvironment(Environment):
     def lacks_data(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
-    def data_source(self) -> tuple[bytes, int]:
+    def data_source(self) -> DataSource:
         replication = self.engine.role.replication
-        return (b"", -1) if replication is None else (replication.data_source, replication.data_epoch)
+        if replication is None or replication.lacks_data():
+            return DataSource()
+        return DataSource(replication.data_origin(), replication.data_source, max(replication.data_epoch, 0))
 
     def is_empty_since_start(self) -> bool:
         return self._in_step_ms < 0 and not self.is_synchronous() and self.engine.keyspace.total_keys() == 0

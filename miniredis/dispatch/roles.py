@@ -180,6 +180,10 @@ class Replication:
         """The ID of our data's replication history: 40 hexadecimal digits."""
         raise NotImplementedError
 
+    def data_origin(self) -> bytes:
+        """Whose data this server has; unlike the replication ID, it outlasts restarts and failovers."""
+        raise NotImplementedError
+
     def snapshot_origin(self) -> list[tuple[bytes, bytes]]:
         """Aux fields for an RDB file of the current data: its place in the history, and `lacks_data`."""
         raise NotImplementedError

@@ -98,6 +98,9 @@ class MemoryReplication(Replication):
     def left_shard(self) -> tuple[bytes, bytes]:
         return b"", b""
 
+    def data_origin(self) -> bytes:
+        return b""
+
     def replication_id(self) -> bytes:
         return b"0" * 40
 

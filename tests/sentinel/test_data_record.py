@@ -1922,8 +1922,8 @@ async def test_siblings_learn_their_positions_in_each_form_of_the_bus(site, sett
     _, _, primary, one, other = await site.start_cluster(0, 0, 2, **settings)
     await primary.run("SET a v", "WAIT 2 0")
     known = one.engine.parts.find(Cluster).view.find(other.node_id().encode())
-    known.position = None
-    await site.until(lambda: known.position and known.position.history == primary.figure("master_replid").encode())
+    known.position, history = None, primary.figure("master_replid").encode()
+    await site.until(lambda: known.position and known.position.source.history == history)
     other.kill()
     await site.until(lambda: known.position is None, within_s=1)
 

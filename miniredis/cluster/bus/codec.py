@@ -17,6 +17,7 @@ from miniredis.cluster.protocol.client_address import SAME_AS_NODES, ClientAddre
 from miniredis.cluster.protocol.messages import (
     MAX_PUBLISHED,
     NO_AGE,
+    DataSource,
     Fail,
     Gossip,
     Header,
@@ -54,7 +55,7 @@ _BODY_WORDS: Final = {
     b"FAILOVER": 0,
     b"UPDATE": 3,
     b"PUBLISH": 3,
-    b"POSITION": 3,
+    b"POSITION": 4,
 }
 
 
@@ -227,8 +228,9 @@ def encode(message: Message) -> list[bytes]:
             return [b"%s UPDATE %s %s %d %s" % (VERSION, header, node_id, epoch, _slots(slots))]
         case StartFailover():
             return [b"%s FAILOVER %s" % (VERSION, header)]
-        case Position(history=history, epoch=epoch, may_stand=may_stand):
-            return [b"%s POSITION %s %s %d %d" % (VERSION, header, _text(history), epoch, may_stand)]
+        case Position(source=source, may_stand=may_stand):
+            body = b"%s %s %d %d" % (_text(source.origin), _text(source.history), source.epoch, may_stand)
+            return [b"%s POSITION %s %s" % (VERSION, header, body)]
         case Publish():
             return _published(header, message)
 
@@ -323,7 +325,8 @@ class Decoder:
         if kind == b"UPDATE":
             return Update(header, _read_id(rest[0]), _read_number(rest[1]), _read_slots(rest[2]))
         if kind == b"POSITION":
-            return Position(header, _read_text(rest[0]), _read_number(rest[1]), bool(_read_number(rest[2], 1)))
+            source = DataSource(_read_text(rest[0]), _read_text(rest[1]), _read_number(rest[2]))
+            return Position(header, source, bool(_read_number(rest[3], 1)))
         return self._read_piece(header, rest, is_known)
 
     def _read_piece(self, header: Header, rest: list[bytes], is_known: bool) -> Message | None:

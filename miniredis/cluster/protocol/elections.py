@@ -11,10 +11,10 @@ or be a candidate twice in an epoch.  With min-sync-replicas the winner also nee
 replication/synchronous/group.py explains.
 
 Replicas rank by their offsets, as in Redis.  But an offset from before a failover counts another history, so siblings
-tell each other their `Position`.  A replica is *outdated* if another one has a different replication ID and a higher
-config epoch.  Either alone proves nothing: the ID also changes at a restart, and the epoch when slots are imported.  An
-outdated replica stands after all others.  Redis and release 0.8 tell no position, and neither do their files, so such
-a replica is never outdated and outdates none.
+tell each other their `Position`.  A replica is *outdated* if another one has the same origin, a different replication
+ID and a higher config epoch.  Less proves nothing: the ID also changes at a restart, the epoch when slots are imported,
+and the origin when a primary has lost its files.  An outdated replica stands after all others.  Redis and release 0.8
+tell no position, and neither do their files, so such a replica is never outdated and outdates none.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import Enum, StrEnum, auto
 
-from miniredis.cluster.protocol.messages import Header
+from miniredis.cluster.protocol.messages import DataSource, Header
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import slots_in
 from miniredis.cluster.protocol.view import ClusterView
@@ -37,22 +37,21 @@ MIN_ELECTION_MS = 2000
 
 def later_siblings(view: ClusterView, node: ClusterNode) -> list[ClusterNode]:
     """The replicas of our primary that outdate `node`."""
-    history, epoch = _source_of(view, node)
-    sources = [(each, _source_of(view, each)) for each in view.myself.head().replicas] if history else []
-    return [each for each, (other, other_epoch) in sources if other not in (b"", history) and other_epoch > epoch]
+    source = _source_of(view, node)
+    return [each for each in view.myself.head().replicas if _source_of(view, each).replaces(source)]
 
 
 def fuller_siblings(view: ClusterView) -> list[ClusterNode]:
     """The replicas of our primary that have more of the same history than we have."""
-    history, offset = view.world.data_source()[0], view.world.offset()
+    history, offset = view.world.data_source().history, view.world.offset()
     ahead = [each for each in view.myself.head().replicas if each is not view.myself and each.offset > offset]
-    return [each for each in ahead if history and _source_of(view, each)[0] == history]
+    return [each for each in ahead if history and _source_of(view, each).history == history]
 
 
-def _source_of(view: ClusterView, node: ClusterNode) -> tuple[bytes, int]:
+def _source_of(view: ClusterView, node: ClusterNode) -> DataSource:
     if node is view.myself:
         return view.world.data_source()
-    return (b"", -1) if node.position is None else (node.position.history, node.position.epoch)
+    return DataSource() if node.position is None else node.position.source
 
 
 class Obstacle(StrEnum):

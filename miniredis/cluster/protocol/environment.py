@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from random import Random
 
 from miniredis.cluster.protocol.client_address import SAME_AS_NODES, ClientAddress
+from miniredis.cluster.protocol.messages import DataSource
 from miniredis.cluster.protocol.node import ClusterNode, Link
 
 
@@ -104,9 +105,8 @@ class Environment:
         """Whether this replica receives the stream of its primary."""
         return True
 
-    def data_source(self) -> tuple[bytes, int]:
-        """The replication ID of our data, and the config epoch of its primary; empty and -1 if they are unknown."""
-        return b"", -1
+    def data_source(self) -> DataSource:
+        return DataSource()
 
     def is_empty_since_start(self) -> bool:
         """Whether this replica has no keys and has not been in step: its files may be older than the first key."""

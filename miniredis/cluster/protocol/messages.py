@@ -123,13 +123,26 @@ class StartFailover:
     header: Header
 
 
+@dataclass(slots=True, frozen=True)
+class DataSource:
+    """Where the data of a node is from; replication/history.py explains the first two."""
+
+    origin: bytes = b""
+    history: bytes = b""  # a replication ID; empty if it is unknown
+    epoch: int = 0  # the config epoch that the primary of that history had
+
+    def replaces(self, other: DataSource) -> bool:
+        """Whether a failover lies between the other data and this."""
+        is_comparable = bool(self.history and other.history) and self.origin == other.origin
+        return is_comparable and self.history != other.history and self.epoch > other.epoch
+
+
 @dataclass(slots=True)
 class Position:
     """A replica tells a sibling which history its offset counts.  Only lines have this message."""
 
     header: Header
-    history: bytes  # a replication ID; empty if it is unknown
-    epoch: int  # the config epoch that the primary of that history had
+    source: DataSource
     may_stand: bool  # nothing is known that keeps it from an election
 
 

@@ -88,8 +88,7 @@ class Participant(Heartbeats):
     def _tell_position(self, node: ClusterNode, link: Link) -> None:
         """Answer each ping of a sibling: the one that begins its election, too."""
         if node.primary is not None and node.primary is self.myself.primary:
-            history, epoch = (b"", 0) if self.world.lacks_data() else self.world.data_source()
-            self.send(link, Position(self.header(), history, max(epoch, 0), self.election.may_stand()))
+            self.send(link, Position(self.header(), self.world.data_source(), self.election.may_stand()))
 
     def _receive_other(self, message: Message, sender: ClusterNode) -> None:
         view = self.view

@@ -12,6 +12,7 @@ from miniredis.cluster.bus.codec import MAX_LINE, PIECE, BadFrame, Decoder, enco
 from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.messages import (
     NO_AGE,
+    DataSource,
     Fail,
     Gossip,
     Header,
@@ -110,8 +111,8 @@ def test_published_messages_are_encoded_in_parts_and_joined(channel: bytes, payl
 @pytest.mark.parametrize(
     "message",
     [
-        Position(HEADER, OTHER, 7, True),
-        Position(HEADER, b"", 0, False),
+        Position(HEADER, DataSource(b"ab", OTHER, 7), True),
+        Position(HEADER, DataSource(), False),
         Fail(HEADER, OTHER),
         VoteRequest(HEADER),
         Vote(HEADER),

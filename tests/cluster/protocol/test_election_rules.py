@@ -6,7 +6,7 @@ from types import SimpleNamespace as Stub
 
 from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter
 from miniredis.cluster.protocol.failures import FailureDetector
-from miniredis.cluster.protocol.messages import Position
+from miniredis.cluster.protocol.messages import DataSource, Position
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, PRIMARY, REPLICA, ClusterNode
 from miniredis.cluster.protocol.ranges import ranges_of
 from miniredis.cluster.protocol.view import ClusterView
@@ -39,7 +39,7 @@ class Scene:
         self.prepare_promotion, self.log = lambda: self.is_prepared, lambda level, text: None
         self.refusal, self.promotion_refusal = "", lambda: self.refusal
         self.lacks_data = self.is_empty_since_start = lambda: False
-        self.data_source = lambda: (b"f", 0)
+        self.data_source = lambda: DataSource(b"o", b"f", 0)
         self.random = Stub(randrange=lambda end: 0)
         for path, value in changes.items():
             owner, _, attribute = path.rpartition("__")
@@ -158,9 +158,10 @@ def test_a_candidate_waits_for_each_sibling_with_more_data():
         assert election.step(False) == Action.ASK
 
 
-def sibling_of(scene, offset, history=None, epoch=0, may_stand=True, flags=REPLICA):
+def sibling_of(scene, offset, history=None, epoch=0, may_stand=True, flags=REPLICA, origin=b"o"):
     node = ClusterNode(b"%d" % len(scene.failed.replicas), flags, 0)
-    node.offset, node.position = offset, None if history is None else Position(None, history, epoch, may_stand)
+    source = DataSource(origin, history, epoch)
+    node.offset, node.position = offset, None if history is None else Position(None, source, may_stand)
     scene.failed.replicas.append(node)
 
 
@@ -180,13 +181,14 @@ def test_only_another_history_with_a_higher_epoch_counts_before_the_offset():
         (b"", [(49, b"new", 8)], 0),
         (b"", [(51, b"old", 6)], 1),
         (b"h", [(49, b"new", 8, False)], 0),
+        (b"h", [(49, b"new", 8, True, REPLICA, b"emptied")], 0),
         (b"h", [(49, b"new", 8, True, REPLICA | NOFAILOVER)], 0),
         (b"h", [(51, b"h", 7, True, REPLICA | NOFAILOVER)], 0),
         (b"h", [(99, b"old", 6), (51,)], 2),
         (b"h", [(99, b"old", 6), (49,)], 0),
         (b"", [(99, b"old", 6), (49, b"new", 8)], 0),
     ]:
-        scene = Scene("candidate", data_source=lambda history=history: (history, 7))
+        scene = Scene("candidate", data_source=lambda history=history: DataSource(b"o", history, 7))
         scene.failed.replicas.remove(scene.sibling)
         for each in siblings:
             sibling_of(scene, *each)
@@ -196,7 +198,7 @@ def test_only_another_history_with_a_higher_epoch_counts_before_the_offset():
 
 def test_an_outdated_candidate_stops_waiting_when_the_later_sibling_is_gone():
     scene = Scene("candidate")
-    scene.sibling.position = Position(None, b"new", 8, True)
+    scene.sibling.position = Position(None, DataSource(b"o", b"new", 8), True)
     election = Election(scene)
     election.step(False)
     scene.now += election.delay_ms()
