@@ -19,6 +19,8 @@ jobs:
       matrix:
         versions: [newest, lowest]
         python: ["3.14", "3.15"]
+        # The lowest versions of some libraries have no wheel for it.
+        exclude: [{versions: lowest, python: "3.15"}]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     env:
