@@ -68,7 +68,7 @@ class Victim:
 
     def kill(self) -> None:
         if self.process.poll() is None:
-            os.kill(self.pid, signal.SIGKILL)
+            os.kill(self.pid, getattr(signal, "SIGKILL", signal.SIGTERM))  # on Windows, SIGTERM kills
         self.process.wait()
 
 
