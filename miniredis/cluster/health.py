@@ -8,7 +8,7 @@ from typing import Final
 from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.ownership.record import Kind, slots_of
-from miniredis.cluster.protocol.elections import Obstacle, fuller_siblings, later_siblings
+from miniredis.cluster.protocol.elections import Obstacle, best_sibling
 from miniredis.cluster.protocol.membership import OWN_ID
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, NOFAILOVER, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import Ranges, mask_of, ranges_of
@@ -74,6 +74,8 @@ VOTE_MISSING: Final = ProblemKind("cluster_vote_missing", "INFO problems on that
 OBSTACLES: Final = {
     Obstacle.DATA_AGE: "The data of this replica is older than cluster-replica-validity-factor allows.",
     Obstacle.NO_KEYS: "This replica has no keys since its start, and waits for another one that may have keys.",
+    Obstacle.OUTDATED: "This replica has missed a failover.",
+    Obstacle.WAITING_DELAY: "This replica lets its siblings stand first.",
     Obstacle.WAITING_MEMBERS: "Too many members of its min-sync-replicas group are missing.",
 }
 UNREACHABLE: Final = PFAIL | FAIL | NOADDR
@@ -263,7 +265,9 @@ class ClusterHealth:
         patience_ms = max(settings.node_timeout_ms * TAKEOVER_TIMEOUTS * has_majority, MIN_TAKEOVER_MS)
         if self.world.now_ms() - failed_ms <= patience_ms:
             return
-        remedy, order = "", "FORCE" if has_majority else "TAKEOVER"
+        remedy, order, place = "", "FORCE" if has_majority else "TAKEOVER", "here"
+        if (better := best_sibling(self.view)) is not None:
+            place = f"to {better.ip.decode()}:{better.port or better.tls_port}, which has later writes than this node"
         if refusal := self.world.promotion_refusal():
             detail = refusal
         elif self.world.lacks_data():
@@ -274,7 +278,7 @@ class ClusterHealth:
             detail, remedy = "Other primaries do not know this replica.", "Do what cluster_node_forgotten says."
         elif not has_majority:
             detail = "The other primaries are no majority, so they cannot elect one."
-            remedy = "Start the missing primaries.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER here."
+            remedy = f"Start the missing primaries.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER {place}."
         elif settings.no_failover:
             detail = "This replica has cluster-replica-no-failover."
         elif not primary.has_failed:
@@ -284,12 +288,8 @@ class ClusterHealth:
         if not remedy and self.world.is_synchronous():  # an election would wait for the group
             remedy = "Start the missing nodes.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER to a replica "
             remedy += "with replica_has_data:1, and then SYNCGROUP FORCE if it lists sync_takeover."
-        if later := later_siblings(self.view, self.view.myself):
-            detail += (
-                f" This replica has missed a failover and the writes since, so prefer {_address(_fullest(later))}."
-            )
-        elif fuller := fuller_siblings(self.view):
-            detail += f" Another replica has later writes than this one, so prefer {_address(_fullest(fuller))}."
+        if not remedy and better is not None:
+            remedy = f"Start the missing nodes, or send CLUSTER FAILOVER FORCE {place}."
         cause = f"The primary of this node has failed, and no replica has taken over. {detail}"
         yield Finding(NO_TAKEOVER, "", cause, self._rivalry(primary) + (remedy or NO_TAKEOVER.remedy))
 
@@ -309,10 +309,6 @@ class ClusterHealth:
         if all(replica.flags & NOFAILOVER for replica in head.replicas):
             cause = "No replica would replace the primary of this shard: all have cluster-replica-no-failover"
             yield Finding(NO_FAILOVER, "replicas", cause, "Set cluster-replica-no-failover no on one of them.")
-
-
-def _fullest(nodes: list[ClusterNode]) -> ClusterNode:
-    return max(nodes, key=lambda node: node.offset)
 
 
 def _address(node: ClusterNode) -> str:

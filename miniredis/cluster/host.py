@@ -289,7 +289,11 @@ class EngineEnvironment(Environment):
     def lacks_data(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
+    def has_synced(self) -> bool:
+        return self._was_synced or self.is_in_step()
+
     def data_source(self) -> DataSource:
+        self.note_data_source()
         replication = self.engine.role.replication
         if replication is None or replication.lacks_data():
             return DataSource()

@@ -13,7 +13,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.engine_commands.debug_commands import add_subcommand
-from miniredis.replication.handshake import FOLLOWS_NODE
+from miniredis.replication.handshake import FOLLOWS_NODE, TAKES_ORIGIN
 from miniredis.replication.info import role_reply
 from miniredis.replication.logins import CAPABILITY
 from miniredis.replication.replica import Replica
@@ -336,6 +336,8 @@ def _introduce(ctx: Context, replica: Replica, option: bytes, value: bytes) -> N
             replica.takes_end_mark = True
         elif value.lower() == b"psync2":
             replica.knows_second_id = True
+        elif value == TAKES_ORIGIN:
+            replica.takes_origin = True
         elif value.startswith(b"sync:"):
             replica.claim = value
         elif value.startswith(FOLLOWS_NODE):

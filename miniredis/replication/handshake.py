@@ -2,7 +2,7 @@
 
     PING                          +PONG, or an error that only asks for authentication
     AUTH, REPLCONF ...            sent together; one reply each, of which only an error to AUTH ends the handshake
-    PSYNC id offset [FAILOVER]    +FULLRESYNC id offset | +CONTINUE [id] | an error
+    PSYNC id offset [FAILOVER]    +FULLRESYNC id offset | +CONTINUE [id [origin]] | an error
 
 If the primary does not support PSYNC, SYNC is sent instead.
 """
@@ -33,6 +33,8 @@ FORMAT_VERSION: Final = b"9.2.0"
 #: A capability that other servers ignore, with the ID of the cluster node that the replica means to follow.  A primary
 #: that has restarted without its nodes.conf has another ID, and would give its replicas old data or none.
 FOLLOWS_NODE: Final = b"node:"
+#: Asks for the origin of the data with +CONTINUE, where Redis would not expect another word.
+TAKES_ORIGIN: Final = b"origin"
 RETRY_ERRORS: Final = (b"-NOMASTERLINK", b"-LOADING", b"-MASTERDOWN", b"-BUSY")
 NEEDS_NAME: Final = (b"-NOAUTH", b"-NOPERM", b"-ERR operation not permitted")
 
@@ -54,6 +56,7 @@ class Handshake:
         self.greeting: bytes = b""
         self.replication_id: bytes = b"?"
         self.offset: int = -1
+        self.origin: bytes = b""
         self.asks_failover: bool = False
         self.output: bytes = b""
         self.problem: str = ""
@@ -103,7 +106,7 @@ class Handshake:
         if self.host:
             requests.append((b"ip-address", [b"REPLCONF", b"ip-address", self.host]))
         further = [b"capa", self.capability] if self.capability else []
-        requests.append((b"capa", [b"REPLCONF", b"capa", b"eof", b"capa", b"psync2", *further]))
+        requests.append((b"capa", [b"REPLCONF", b"capa", b"eof", b"capa", b"psync2", b"capa", TAKES_ORIGIN, *further]))
         requests.append((b"version", [b"REPLCONF", b"version", self.version]))
         if self.identity:
             requests.append((b"member", [b"REPLCONF", b"member", self.identity]))
@@ -137,6 +140,7 @@ class Handshake:
             return Outcome.FULL
         if line.startswith(b"+CONTINUE"):
             self.replication_id = words[1] if len(words) > 1 and len(words[1]) == 40 else b""
+            self.origin = words[2] if len(words) > 2 and words[2].isalnum() else b""
             return Outcome.CONTINUE
         if line.startswith(RETRY_ERRORS):
             self.problem = f"Master is currently unable to PSYNC but should be in the future: {text}"

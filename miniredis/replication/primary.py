@@ -161,6 +161,10 @@ class Primary(SyncHost):
         replica.offset = offset
         replica.acked_offset = offset
         reply = b"+CONTINUE " + history.id if replica.knows_second_id else b"+CONTINUE"
+        if replica.knows_second_id and replica.takes_origin:
+            if not self.engine.role.is_replica:
+                history.name_data()
+            reply = b" ".join([reply, history.origin]).rstrip()
         replica.session.push(reply + b"\r\n")
         backlog.add(replica)
         log(

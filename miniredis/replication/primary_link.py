@@ -142,7 +142,7 @@ class PrimaryLink(PrimaryConnection):
             if self.guard is not None:
                 self.guard.refused(line)
         elif outcome == Outcome.CONTINUE:
-            self._continue_stream(handshake.replication_id)
+            self._continue_stream(handshake.replication_id, handshake.origin)
         elif outcome == Outcome.FULL:
             self._target_id = handshake.replication_id
             self._target_offset = handshake.offset
@@ -161,7 +161,7 @@ class PrimaryLink(PrimaryConnection):
 
     # -- partial resynchronisation
 
-    def _continue_stream(self, replication_id: bytes) -> None:
+    def _continue_stream(self, replication_id: bytes, origin: bytes) -> None:
         """Continue after +CONTINUE: the primary has our history and sends what we lack."""
         history = self.history
         self.asks_failover = False
@@ -177,6 +177,7 @@ class PrimaryLink(PrimaryConnection):
             self.follows_newer_redis = False  # the new primary may be a miniredis
             self.engine.log("warning", f"Master replication ID changed to {replication_id.decode('latin-1')}")
             self.on_renamed()
+        history.origin = origin or history.origin
         history.open_backlog()
         self._begin_stream(is_full=False)
 

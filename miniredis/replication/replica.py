@@ -23,6 +23,7 @@ class Replica(Reader):
         self.announced_port: int = 0
         self.takes_end_mark = False
         self.knows_second_id = False
+        self.takes_origin = False
         #: (major, minor, patch) of Valkey and others that send their version; zeros if unknown.
         self.version: tuple[int, int, int] = (0, 0, 0)
         self.wants_snapshot_only = False

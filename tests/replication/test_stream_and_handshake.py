@@ -39,7 +39,7 @@ def test_a_handshake_announces_the_replica_and_requests_a_full_sync():
     talk, _ = handshake()
     assert talk.take(b"+PONG") == Outcome.WAIT
     assert talk.output == stream_of(
-        "REPLCONF listening-port 7002; REPLCONF capa eof capa psync2; REPLCONF version 9.1.0"
+        "REPLCONF listening-port 7002; REPLCONF capa eof capa psync2 capa origin; REPLCONF version 9.1.0"
     )
     assert talk.take(b"+OK") == Outcome.WAIT
     assert talk.output == b""

@@ -1882,9 +1882,8 @@ async def test_a_stuck_replica_names_a_sibling_with_later_writes(site, has_misse
     for each in (*others, old):
         each.kill()
     await site.until(lambda: all(b"cluster_failover_stuck" in each.peek("INFO problems") for each in (new, stale)), 30)
-    assert b"so prefer %s:" % new.host.encode() in stale.peek("INFO problems")
-    assert (b"has missed a failover" in stale.peek("INFO problems")) == has_missed
-    assert b"so prefer" not in new.peek("INFO problems")
+    assert b"TAKEOVER to %s:6379" % new.host.encode() in stale.peek("INFO problems")
+    assert b"TAKEOVER here" in new.peek("INFO problems") and b"TAKEOVER here" not in stale.peek("INFO problems")
 
 
 @pytest.mark.medium
@@ -1943,3 +1942,41 @@ async def test_a_planned_failover_waits_until_a_former_primary_has_the_new_histo
     await old.run("CLUSTER FAILOVER")
     await site.sleep(4)
     assert new.is_primary
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("story", ["idle", "restart", "expired backlog"])
+async def test_a_planned_failover_without_a_link_needs_the_same_history(site, story):
+    _, _, primary, replica = await site.start_cluster(0, 0, 1, **LOG, repl_ping_replica_period=1000, repl_timeout=2000)
+    await primary.run("SET a v", "WAIT 1 0")
+    await site.sleep(1)
+    await cut_off(replica)
+    if story == "restart":
+        await restart(primary)
+    if story == "expired backlog":
+        await primary.run("CONFIG SET repl-backlog-ttl 1")
+    await site.sleep(3)
+    if story != "idle":
+        await primary.repeat("SET a confirmed")
+    await replica.run("CLUSTER FAILOVER")
+    await site.sleep(4)
+    assert replica.is_primary == (story == "idle")
+
+
+@pytest.mark.parametrize("story", ["no origin", "flush"])
+async def test_replicas_in_step_have_one_origin_however_they_have_synced(site, story):
+    primary, partial = await start_pair(site)
+    await primary.run("SET k v", "WAIT 1 0")
+    await cut_off(partial)
+    await primary.shows(30, connected_slaves="0")
+    if story == "flush":
+        await primary.run("FLUSHALL")
+    else:  # as after a rolling upgrade
+        for each in (primary, partial):
+            each.engine.role.replication.history.origin = b""
+    full = await site.start_replica(primary)
+    await partial.run("CONFIG SET masteruser default")
+    await partial.shows(30, master_link_status="up")
+    assert primary.figure("sync_partial_ok") == "1"
+    (origin,) = {each.figure("replica_data_origin") for each in (primary, full, partial)}
+    assert origin

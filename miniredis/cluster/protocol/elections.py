@@ -13,8 +13,9 @@ replication/synchronous/group.py explains.
 Replicas rank by their offsets, as in Redis.  But an offset from before a failover counts another history, so siblings
 tell each other their `Position`.  A replica is *outdated* if another one has the same origin, a different replication
 ID and a higher config epoch.  Less proves nothing: the ID also changes at a restart, the epoch when slots are imported,
-and the origin when a primary has lost its files.  An outdated replica stands after all others.  Redis and release 0.8
-tell no position, and neither do their files, so such a replica is never outdated and outdates none.
+and the origin when a primary has lost its files.  An outdated replica does not stand; with a validity factor of 0 it
+stands after all others.  Redis and release 0.8 tell no position, and neither do their files, so such a replica is never
+outdated and outdates none.  A replica that has not synced with the failed primary leaves it an election's time.
 """
 
 from __future__ import annotations
@@ -41,11 +42,13 @@ def later_siblings(view: ClusterView, node: ClusterNode) -> list[ClusterNode]:
     return [each for each in view.myself.head().replicas if _source_of(view, each).replaces(source)]
 
 
-def fuller_siblings(view: ClusterView) -> list[ClusterNode]:
-    """The replicas of our primary that have more of the same history than we have."""
+def best_sibling(view: ClusterView) -> ClusterNode | None:
+    """The replica of our primary with the latest writes, if it is known to have later ones than we have."""
     history, offset = view.world.data_source().history, view.world.offset()
     ahead = [each for each in view.myself.head().replicas if each is not view.myself and each.offset > offset]
-    return [each for each in ahead if history and _source_of(view, each).history == history]
+    fuller = [each for each in ahead if history and _source_of(view, each).history == history]
+    latest = [each for each in later_siblings(view, view.myself) or fuller if not later_siblings(view, each)]
+    return max(latest, key=lambda each: each.offset, default=None)
 
 
 def _source_of(view: ClusterView, node: ClusterNode) -> DataSource:
@@ -61,6 +64,7 @@ class Obstacle(StrEnum):
     DATA_AGE = "data age"
     NO_DATA = "this replica has never had the data of its primary"
     NO_KEYS = "this replica has started without keys, and another one may have some"
+    OUTDATED = "this replica has missed a failover, and another one has not"
     UNFIT = "the data of this replica must not become that of a primary"
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
@@ -157,7 +161,13 @@ class Election:
             self.voters.add(voter.id)
 
     def may_stand(self) -> bool:
-        return self.obstacle not in (Obstacle.DATA_AGE, Obstacle.UNFIT, Obstacle.NO_DATA, Obstacle.NO_KEYS)
+        return self.obstacle not in (
+            Obstacle.DATA_AGE,
+            Obstacle.UNFIT,
+            Obstacle.NO_DATA,
+            Obstacle.NO_KEYS,
+            Obstacle.OUTDATED,
+        )
 
     def delay_ms(self) -> int:
         return min(self.view.world.settings.node_timeout_ms // DELAY_SHARE, DELAY_MS)
@@ -194,6 +204,12 @@ class Election:
             return self._blocked_by(Obstacle.NO_DATA)
         if not is_manual and world.is_empty_since_start() and self._leaves_it_to_siblings(now_ms, timeout_ms):
             return self._blocked_by(Obstacle.NO_KEYS)
+        # The winner in a synchronous group fetches the writes that it lacks.
+        if settings.validity_factor and not is_manual and not world.is_synchronous():
+            if later_siblings(view, view.myself):
+                return self._blocked_by(Obstacle.OUTDATED)
+            if self._may_be_outdated() and now_ms - primary.fail_ms <= timeout_ms:
+                return self._blocked_by(Obstacle.WAITING_DELAY)
         if is_new:
             self._begin(now_ms, is_manual)
             return Action.ANNOUNCE
@@ -258,6 +274,11 @@ class Election:
             return len(rivals) + 1 + len(ahead)
         # Redis and release 0.8 also wait for outdated siblings, so we must count those if another one goes first.
         return 0 if all(map(self._is_outdated, ahead)) else len(ahead)
+
+    def _may_be_outdated(self) -> bool:
+        epoch = self.view.world.data_source().epoch
+        sources = [_source_of(self.view, each) for each in self._siblings() if not each.flags & NOFAILOVER]
+        return not self.view.world.has_synced() and any(not each.history or each.epoch > epoch for each in sources)
 
     def _is_outdated(self, node: ClusterNode) -> bool:
         later = [each for each in later_siblings(self.view, node) if not each.flags & NOFAILOVER]

@@ -105,6 +105,14 @@ class Environment:
         """Whether this replica receives the stream of its primary."""
         return True
 
+    def is_synchronous(self) -> bool:
+        """Whether this node has min-sync-replicas."""
+        return False
+
+    def has_synced(self) -> bool:
+        """Whether this replica has been in step with its present primary."""
+        return True
+
     def data_source(self) -> DataSource:
         return DataSource()
 

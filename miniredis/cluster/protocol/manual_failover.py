@@ -64,8 +64,14 @@ class ManualFailover:
             self.reset()
         if not self.is_on() or self.may_start or self.primary_offset < 0 or self.view.myself.is_primary:
             return
-        world, lead = self.view.world, self.view.world.offset() - self.primary_offset
-        # A primary counts no offset before its first replica, and without a link a higher one is of another history.
-        if (lead == 0 or (lead > 0 and world.is_in_step())) and not world.lacks_data():
+        if self._has_caught_up() and not self.view.world.lacks_data():
             self.may_start = True
             self.view.world.log("notice", "All primary replication stream processed, manual failover can start.")
+
+    def _has_caught_up(self) -> bool:
+        """Without a link the offset may count another history.  A primary without a backlog does not count at all."""
+        world, position = self.view.world, self.view.myself.head().position
+        if world.is_in_step():
+            return world.offset() >= self.primary_offset
+        is_same_history = position is None or position.source.history == world.data_source().history
+        return is_same_history and world.offset() == self.primary_offset

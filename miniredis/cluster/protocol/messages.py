@@ -133,13 +133,13 @@ class DataSource:
 
     def replaces(self, other: DataSource) -> bool:
         """Whether a failover lies between the other data and this."""
-        is_comparable = bool(self.history and other.history) and self.origin == other.origin
+        is_comparable = bool(self.history and other.history) and len({self.origin, other.origin} - {b""}) < 2
         return is_comparable and self.history != other.history and self.epoch > other.epoch
 
 
 @dataclass(slots=True)
 class Position:
-    """A replica tells a sibling which history its offset counts.  Only lines have this message."""
+    """A node tells a replica of its shard which history its offset counts.  Only lines have this message."""
 
     header: Header
     source: DataSource

@@ -86,8 +86,8 @@ class Participant(Heartbeats):
         self.settle()
 
     def _tell_position(self, node: ClusterNode, link: Link) -> None:
-        """Answer each ping of a sibling: the one that begins its election, too."""
-        if node.primary is not None and node.primary is self.myself.primary:
+        """Answer each ping of a replica of our shard: the one that begins its election, too."""
+        if node.primary is self.myself.head():
             self.send(link, Position(self.header(), self.world.data_source(), self.election.may_stand()))
 
     def _receive_other(self, message: Message, sender: ClusterNode) -> None:

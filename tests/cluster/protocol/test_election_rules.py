@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace as Stub
 
-from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter
+from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter, best_sibling
 from miniredis.cluster.protocol.failures import FailureDetector
 from miniredis.cluster.protocol.messages import DataSource, Position
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, PRIMARY, REPLICA, ClusterNode
@@ -38,8 +38,9 @@ class Scene:
         self.now_ms, self.data_age_ms, self.offset = lambda: self.now, lambda: self.age, lambda: self.received
         self.prepare_promotion, self.log = lambda: self.is_prepared, lambda level, text: None
         self.refusal, self.promotion_refusal = "", lambda: self.refusal
-        self.lacks_data = self.is_empty_since_start = lambda: False
+        self.lacks_data = self.is_synchronous = self.is_empty_since_start = lambda: False
         self.data_source = lambda: DataSource(b"o", b"f", 0)
+        self.has_synced = lambda: True
         self.random = Stub(randrange=lambda end: 0)
         for path, value in changes.items():
             owner, _, attribute = path.rpartition("__")
@@ -181,6 +182,7 @@ def test_only_another_history_with_a_higher_epoch_counts_before_the_offset():
         (b"", [(49, b"new", 8)], 0),
         (b"", [(51, b"old", 6)], 1),
         (b"h", [(49, b"new", 8, False)], 0),
+        (b"h", [(49, b"new", 8, True, REPLICA, b"")], 2),
         (b"h", [(49, b"new", 8, True, REPLICA, b"emptied")], 0),
         (b"h", [(49, b"new", 8, True, REPLICA | NOFAILOVER)], 0),
         (b"h", [(51, b"h", 7, True, REPLICA | NOFAILOVER)], 0),
@@ -188,7 +190,7 @@ def test_only_another_history_with_a_higher_epoch_counts_before_the_offset():
         (b"h", [(99, b"old", 6), (49,)], 0),
         (b"", [(99, b"old", 6), (49, b"new", 8)], 0),
     ]:
-        scene = Scene("candidate", data_source=lambda history=history: DataSource(b"o", history, 7))
+        scene = Scene("candidate", validity_factor=0, data_source=lambda history=history: DataSource(b"o", history, 7))
         scene.failed.replicas.remove(scene.sibling)
         for each in siblings:
             sibling_of(scene, *each)
@@ -196,8 +198,34 @@ def test_only_another_history_with_a_higher_epoch_counts_before_the_offset():
         assert (election.step(False), election.rank) == (Action.ANNOUNCE, rank), (history, siblings)
 
 
-def test_an_outdated_candidate_stops_waiting_when_the_later_sibling_is_gone():
+def test_with_a_validity_factor_a_replica_that_has_missed_a_failover_leaves_it_to_its_sibling():
+    for source, has_synced, since_ms, obstacle in [
+        (DataSource(b"o", b"new", 8), False, 9 * TIMEOUT, Obstacle.OUTDATED),
+        (DataSource(b"emptied", b"new", 8), False, 0, Obstacle.WAITING_DELAY),
+        (None, False, 2 * TIMEOUT, Obstacle.WAITING_DELAY),
+        (None, False, 2 * TIMEOUT + 1, Obstacle.NONE),
+        (None, True, 0, Obstacle.NONE),
+        (DataSource(b"o", b"f", 0), False, 0, Obstacle.NONE),
+    ]:
+        scene = Scene("candidate", has_synced=lambda each=has_synced: each, failed__fail_ms=NOW - since_ms)
+        scene.sibling.position = source and Position(None, source, False)
+        election = Election(scene)
+        assert (election.step(False) == Action.ANNOUNCE, election.obstacle) == (not obstacle, obstacle), source
+        assert Election(scene).step(True) == Action.ANNOUNCE
+        scene.is_synchronous = lambda: True
+        assert Election(scene).step(False) == Action.ANNOUNCE
+
+
+def test_the_best_sibling_is_not_outdated_itself():
     scene = Scene("candidate")
+    assert best_sibling(scene) is None
+    for each in [(99, b"f", 0), (98, b"middle", 1), (20, b"last", 2), (10, b"last", 3)]:
+        sibling_of(scene, *each)
+    assert best_sibling(scene).offset == 20
+
+
+def test_an_outdated_candidate_stops_waiting_when_the_later_sibling_is_gone():
+    scene = Scene("candidate", validity_factor=0)
     scene.sibling.position = Position(None, DataSource(b"o", b"new", 8), True)
     election = Election(scene)
     election.step(False)
