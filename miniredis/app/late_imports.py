@@ -102,7 +102,7 @@ def is_coroutine(value: object) -> bool:
 
 def load_unused_late() -> None:
     """Delay the modules that a server seldom uses.  Call this before Twisted is imported; later it has no effect."""
-    for name in ("http.cookiejar", "ipaddress", "pickle", "pty", "tokenize"):
+    for name in ("http.cookiejar", "ipaddress", "pathlib", "pickle", "pty", "tokenize"):
         load_late(name)
     for name in ("twisted.internet.udp", "twisted.internet.unix", "twisted.persisted.sob"):
         load_late(name)

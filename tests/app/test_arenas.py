@@ -64,7 +64,7 @@ def test_the_slow_log_and_latencies_are_copied_unchanged(monkeypatch: pytest.Mon
 
 def test_only_the_used_buckets_of_latencies_are_visited(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("miniredis.app.reclaiming.arenas.empty_free_lists", lambda: None)
-    engine, count = MemoryServer().engine, 1000
+    engine, count = MemoryServer().engine, 2000  # Python 3.15 shares the numbers up to 1024
     commands = list(engine.commands)
     for command in commands:
         command.latencies = [0] * 500 + [count]
