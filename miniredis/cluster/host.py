@@ -88,6 +88,7 @@ class EngineEnvironment(Environment):
         engine.keyspace.values.register_aux(self.notes)
         self.held = HeldSlots(engine.config, engine.time)
         self._role_changes = 0
+        self._dirty_at_promotion = -1
         #: The epoch in which this process has replaced its primary; 0 if it has not.
         self.promotion_epoch = 0
         #: With a bit for each slot: those of which clients read all keys here, those whose keys are leaving or arriving
@@ -289,6 +290,9 @@ class EngineEnvironment(Environment):
     def lacks_data(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
+    def has_written(self) -> bool:
+        return self.engine.effects.dirty != self._dirty_at_promotion
+
     def has_synced(self) -> bool:
         return self._was_synced or self.is_in_step()
 
@@ -340,6 +344,7 @@ class EngineEnvironment(Environment):
 
     def took_over(self) -> None:
         self.promotion_epoch = self.view.current_epoch if self.view is not None else 0
+        self._dirty_at_promotion = self.engine.effects.dirty
         self._role_changes += 1
         self.drop_keys(sorted(set[int]().union(*self.announced.values())))
         self.announced.clear()

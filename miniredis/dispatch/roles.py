@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from enum import Enum
+from typing import Final
 
 from mypy_extensions import mypyc_attr
 
@@ -44,6 +45,10 @@ class ReplicaStatus:
         #: The offset that the replica acknowledged last, and when.
         self.acked_offset = acked_offset
         self.acked_ms = acked_ms
+
+
+#: Begins the origin of data that had none at first, as from Redis.  Other origins are hexadecimal.
+NAMED_LATER: Final = b"n"
 
 
 def _no_node() -> bytes:

@@ -1979,4 +1979,24 @@ async def test_replicas_in_step_have_one_origin_however_they_have_synced(site, s
     await partial.shows(30, master_link_status="up")
     assert primary.figure("sync_partial_ok") == "1"
     (origin,) = {each.figure("replica_data_origin") for each in (primary, full, partial)}
-    assert origin
+    assert origin and origin.startswith("n") == (story == "no origin")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("sibling", ["dead", "restarted"])
+@pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
+async def test_a_replica_that_has_missed_a_failover_stands_only_if_it_lacks_no_write(site, sibling, has_written):
+    _, _, old, new, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=10)
+    await old.run("SET a v", "WAIT 2 0")
+    await cut_off(stale)
+    await swap_roles(new)
+    await old.shows(30, master_link_status="up")
+    if has_written:
+        await new.repeat("SET a confirmed")
+    await site.sleep(0.3)
+    for each in (new, old):
+        each.kill()
+    if sibling == "restarted":
+        await old.boot()
+    await site.sleep(12)
+    assert stale.is_primary != has_written

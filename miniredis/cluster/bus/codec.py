@@ -55,7 +55,7 @@ _BODY_WORDS: Final = {
     b"FAILOVER": 0,
     b"UPDATE": 3,
     b"PUBLISH": 3,
-    b"POSITION": 4,
+    b"POSITION": 5,
 }
 
 
@@ -228,8 +228,14 @@ def encode(message: Message) -> list[bytes]:
             return [b"%s UPDATE %s %s %d %s" % (VERSION, header, node_id, epoch, _slots(slots))]
         case StartFailover():
             return [b"%s FAILOVER %s" % (VERSION, header)]
-        case Position(source=source, may_stand=may_stand):
-            body = b"%s %s %d %d" % (_text(source.origin), _text(source.history), source.epoch, may_stand)
+        case Position(source=source, may_stand=may_stand, has_written=has_written):
+            body = b"%s %s %d %d %d" % (
+                _text(source.origin),
+                _text(source.history),
+                source.epoch,
+                may_stand,
+                has_written,
+            )
             return [b"%s POSITION %s %s" % (VERSION, header, body)]
         case Publish():
             return _published(header, message)
@@ -326,7 +332,7 @@ class Decoder:
             return Update(header, _read_id(rest[0]), _read_number(rest[1]), _read_slots(rest[2]))
         if kind == b"POSITION":
             source = DataSource(_read_text(rest[0]), _read_text(rest[1]), _read_number(rest[2]))
-            return Position(header, source, bool(_read_number(rest[3], 1)))
+            return Position(header, source, bool(_read_number(rest[3], 1)), bool(_read_number(rest[4], 1)))
         return self._read_piece(header, rest, is_known)
 
     def _read_piece(self, header: Header, rest: list[bytes], is_known: bool) -> Message | None:

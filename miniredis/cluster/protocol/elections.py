@@ -10,12 +10,13 @@ A vote is saved to disk before it is sent, and so is the epoch of a replica's el
 or be a candidate twice in an epoch.  With min-sync-replicas the winner also needs a takeover within its shard, which
 replication/synchronous/group.py explains.
 
-Replicas rank by their offsets, as in Redis.  But an offset from before a failover counts another history, so siblings
-tell each other their `Position`.  A replica is *outdated* if another one has the same origin, a different replication
-ID and a higher config epoch.  Less proves nothing: the ID also changes at a restart, the epoch when slots are imported,
-and the origin when a primary has lost its files.  An outdated replica does not stand; with a validity factor of 0 it
-stands after all others.  Redis and release 0.8 tell no position, and neither do their files, so such a replica is never
-outdated and outdates none.  A replica that has not synced with the failed primary leaves it an election's time.
+Replicas rank by their offsets, as in Redis.  But an offset from before a failover counts another history, so the nodes
+of a shard tell its replicas their `Position`.  A replica is *outdated* if another node has the same origin, a different
+replication ID and a higher config epoch.  Less proves nothing: the ID also changes at a restart, the epoch when slots
+are imported, and the origin when a primary has lost its files.  An outdated replica does not stand, unless the primary
+has had no write or the validity factor is 0; then it stands after its siblings.  Redis and release 0.8 tell no
+position, and neither do their files.  A replica that has not synced with the failed primary leaves such a sibling the
+time of one election.
 """
 
 from __future__ import annotations
@@ -34,6 +35,8 @@ DELAY_SHARE = 30
 #: Redis waits up to a second, and a second more for each rank, whatever the node timeout.
 REDIS_RANK_MS = 1200
 MIN_ELECTION_MS = 2000
+#: The first write of a primary adds at least this to its offset, with its SELECT.  A ping adds 14.
+FIRST_WRITE_BYTES = 43
 
 
 def later_siblings(view: ClusterView, node: ClusterNode) -> list[ClusterNode]:
@@ -64,7 +67,7 @@ class Obstacle(StrEnum):
     DATA_AGE = "data age"
     NO_DATA = "this replica has never had the data of its primary"
     NO_KEYS = "this replica has started without keys, and another one may have some"
-    OUTDATED = "this replica has missed a failover, and another one has not"
+    OUTDATED = "this replica has missed a failover and the writes since"
     UNFIT = "the data of this replica must not become that of a primary"
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
@@ -206,7 +209,7 @@ class Election:
             return self._blocked_by(Obstacle.NO_KEYS)
         # The winner in a synchronous group fetches the writes that it lacks.
         if settings.validity_factor and not is_manual and not world.is_synchronous():
-            if later_siblings(view, view.myself):
+            if self._lacks_writes(primary):
                 return self._blocked_by(Obstacle.OUTDATED)
             if self._may_be_outdated() and now_ms - primary.fail_ms <= timeout_ms:
                 return self._blocked_by(Obstacle.WAITING_DELAY)
@@ -275,10 +278,17 @@ class Election:
         # Redis and release 0.8 also wait for outdated siblings, so we must count those if another one goes first.
         return 0 if all(map(self._is_outdated, ahead)) else len(ahead)
 
+    def _lacks_writes(self, primary: ClusterNode) -> bool:
+        """Whether we have missed a failover, unless the new primary has said that it has had no write."""
+        later, last = later_siblings(self.view, self.view.myself), primary.position
+        if last is None or not last.source.replaces(self.view.world.data_source()):
+            return len(later) > 0
+        return last.has_written or any(each.offset >= last.header.offset + FIRST_WRITE_BYTES for each in later)
+
     def _may_be_outdated(self) -> bool:
-        epoch = self.view.world.data_source().epoch
+        own = self.view.world.data_source()
         sources = [_source_of(self.view, each) for each in self._siblings() if not each.flags & NOFAILOVER]
-        return not self.view.world.has_synced() and any(not each.history or each.epoch > epoch for each in sources)
+        return not self.view.world.has_synced() and any(not each.history or each.replaces(own) for each in sources)
 
     def _is_outdated(self, node: ClusterNode) -> bool:
         later = [each for each in later_siblings(self.view, node) if not each.flags & NOFAILOVER]

@@ -109,6 +109,10 @@ class Environment:
         """Whether this node has min-sync-replicas."""
         return False
 
+    def has_written(self) -> bool:
+        """Whether the data of this primary may have changed since its promotion."""
+        return True
+
     def has_synced(self) -> bool:
         """Whether this replica has been in step with its present primary."""
         return True

@@ -56,12 +56,18 @@ class Heartbeats(Sender):
     def link_lost(self, link: Link) -> None:
         node = link.node
         if node is not None and node.link is link:
-            node.link = node.position = None
+            self._drop_link(node)
             node.ping_sent_ms = node.ping_sent_ms or self.world.now_ms()
             if node.is_in_handshake and link.began_with_meet:
                 node.flags |= MEET  # unanswered: it must be sent again
         elif link.sender is not None and link.sender.inbound is link:
             link.sender.inbound = None
+
+    def _drop_link(self, node: ClusterNode) -> None:
+        """A sibling may come back with other data.  The last position of our primary tells what we lack."""
+        node.link = None
+        if node is not self.myself.primary:
+            node.position = None
 
     # -- sending pings
 
@@ -96,7 +102,7 @@ class Heartbeats(Sender):
                 if silent_ms > half_ms or unanswered_ms > settings.node_timeout_ms:
                     # The link itself may be broken.
                     link.close()
-                    node.link = node.position = None
+                    self._drop_link(node)
             if node.ping_sent_ms:
                 self.failures.check_node(node, now_ms)
 

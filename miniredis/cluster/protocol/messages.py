@@ -11,6 +11,7 @@ from typing import Final
 
 from miniredis.cluster.protocol.client_address import SAME_AS_NODES, ClientAddress
 from miniredis.cluster.protocol.ranges import Ranges
+from miniredis.dispatch.roles import NAMED_LATER
 
 NO_AGE: Final = -1
 #: The maximum length of channel and message together.
@@ -133,7 +134,8 @@ class DataSource:
 
     def replaces(self, other: DataSource) -> bool:
         """Whether a failover lies between the other data and this."""
-        is_comparable = bool(self.history and other.history) and len({self.origin, other.origin} - {b""}) < 2
+        is_same_data = self.origin == other.origin or (not other.origin and self.origin.startswith(NAMED_LATER))
+        is_comparable = bool(self.history and other.history) and is_same_data
         return is_comparable and self.history != other.history and self.epoch > other.epoch
 
 
@@ -144,6 +146,7 @@ class Position:
     header: Header
     source: DataSource
     may_stand: bool  # nothing is known that keeps it from an election
+    has_written: bool = True  # False: a primary whose data has not changed since its promotion
 
 
 Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover | Position

@@ -118,7 +118,7 @@ class ClusterNode:
         self.voted_ms = 0  # when we last voted for one of its replicas
         self.orphaned_ms = 0  # since when it has had no working replica
         self.offset = 0
-        self.position: Position | None = None  # of a node of our shard that we have a link to
+        self.position: Position | None = None  # of our primary, or of a sibling that we have a link to
         #: The primaries that reported it as failing, and when.
         self.failure_reports: dict[bytes, int] = {}
         self.link: Link | None = None  # the link that we opened

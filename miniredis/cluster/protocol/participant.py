@@ -49,6 +49,8 @@ class Participant(Heartbeats):
         self.desertion = Desertion(view)
         self.takeovers = 0
         self._announced_ip = b""
+        #: Whether this primary had written when it last pinged its shard for that; None on a replica.
+        self._had_written: bool | None = True
         self.announce()
 
     def announce(self) -> None:
@@ -88,7 +90,8 @@ class Participant(Heartbeats):
     def _tell_position(self, node: ClusterNode, link: Link) -> None:
         """Answer each ping of a replica of our shard: the one that begins its election, too."""
         if node.primary is self.myself.head():
-            self.send(link, Position(self.header(), self.world.data_source(), self.election.may_stand()))
+            source, may_stand = self.world.data_source(), self.election.may_stand()
+            self.send(link, Position(self.header(), source, may_stand, self.world.has_written()))
 
     def _receive_other(self, message: Message, sender: ClusterNode) -> None:
         view = self.view
@@ -140,6 +143,7 @@ class Participant(Heartbeats):
         view.update_state()
         if self.myself.is_replica and self.myself.primary is not None:
             self.world.keep_following(self.myself.primary)
+        self._announce_first_write()
         self.manual.step()
         self._seek_election()
         if self.desertion.is_suspected():
@@ -152,6 +156,15 @@ class Participant(Heartbeats):
                 self.follow(target)
         self.world.tick()
         self.settle()
+
+    def _announce_first_write(self) -> None:
+        """Ping the shard after a promotion, and after the first write since: each answer gets our position."""
+        has_written = self.world.has_written() if self.myself.is_primary else None
+        if has_written is not None and has_written != self._had_written:
+            for node in self.view.peers():
+                if node.shard_id == self.myself.shard_id:  # it may not have told us yet that it follows us
+                    self.ping(node)
+        self._had_written = has_written
 
     def _seek_election(self) -> None:
         """On a replica: check whether to take over, and continue an election."""

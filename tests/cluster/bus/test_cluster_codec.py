@@ -112,7 +112,7 @@ def test_published_messages_are_encoded_in_parts_and_joined(channel: bytes, payl
     "message",
     [
         Position(HEADER, DataSource(b"ab", OTHER, 7), True),
-        Position(HEADER, DataSource(), False),
+        Position(HEADER, DataSource(), False, False),
         Fail(HEADER, OTHER),
         VoteRequest(HEADER),
         Vote(HEADER),

@@ -10,6 +10,7 @@ from miniredis.cluster.protocol.messages import DataSource, Position
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, PRIMARY, REPLICA, ClusterNode
 from miniredis.cluster.protocol.ranges import ranges_of
 from miniredis.cluster.protocol.view import ClusterView
+from miniredis.dispatch.roles import NAMED_LATER
 
 NOW, TIMEOUT, DELAY, EPOCH = 100_000, 3000, 100, 7
 
@@ -182,7 +183,7 @@ def test_only_another_history_with_a_higher_epoch_counts_before_the_offset():
         (b"", [(49, b"new", 8)], 0),
         (b"", [(51, b"old", 6)], 1),
         (b"h", [(49, b"new", 8, False)], 0),
-        (b"h", [(49, b"new", 8, True, REPLICA, b"")], 2),
+        (b"h", [(49, b"new", 8, True, REPLICA, b"")], 0),
         (b"h", [(49, b"new", 8, True, REPLICA, b"emptied")], 0),
         (b"h", [(49, b"new", 8, True, REPLICA | NOFAILOVER)], 0),
         (b"h", [(51, b"h", 7, True, REPLICA | NOFAILOVER)], 0),
@@ -201,7 +202,7 @@ def test_only_another_history_with_a_higher_epoch_counts_before_the_offset():
 def test_with_a_validity_factor_a_replica_that_has_missed_a_failover_leaves_it_to_its_sibling():
     for source, has_synced, since_ms, obstacle in [
         (DataSource(b"o", b"new", 8), False, 9 * TIMEOUT, Obstacle.OUTDATED),
-        (DataSource(b"emptied", b"new", 8), False, 0, Obstacle.WAITING_DELAY),
+        (DataSource(b"emptied", b"new", 8), False, 0, Obstacle.NONE),
         (None, False, 2 * TIMEOUT, Obstacle.WAITING_DELAY),
         (None, False, 2 * TIMEOUT + 1, Obstacle.NONE),
         (None, True, 0, Obstacle.NONE),
@@ -214,6 +215,22 @@ def test_with_a_validity_factor_a_replica_that_has_missed_a_failover_leaves_it_t
         assert Election(scene).step(True) == Action.ANNOUNCE
         scene.is_synchronous = lambda: True
         assert Election(scene).step(False) == Action.ANNOUNCE
+
+
+def test_a_sibling_can_show_a_write_that_the_primary_has_not_told():
+    for offset, obstacle in [(142, Obstacle.NONE), (143, Obstacle.OUTDATED)]:
+        source = DataSource(b"o", b"new", 8)
+        scene = Scene("candidate", failed__position=Position(Stub(offset=100), source, True, has_written=False))
+        scene.sibling.offset, scene.sibling.position = offset, Position(None, source, False)
+        election = Election(scene)
+        election.step(False)
+        assert election.obstacle == obstacle
+
+
+def test_data_without_an_origin_is_replaced_only_by_such_data():
+    old = DataSource(b"", b"old", 1)
+    origins = (b"", NAMED_LATER + b"ab", b"ab")
+    assert [DataSource(each, b"new", 2).replaces(old) for each in origins] == [True, True, False]
 
 
 def test_the_best_sibling_is_not_outdated_itself():
