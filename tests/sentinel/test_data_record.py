@@ -2000,3 +2000,21 @@ async def test_a_replica_that_has_missed_a_failover_stands_only_if_it_lacks_no_w
         await old.boot()
     await site.sleep(12)
     assert stale.is_primary != has_written
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
+async def test_a_replica_that_hangs_through_a_failover_learns_of_the_writes_since(site, has_written):
+    _, _, old, new, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=20)
+    await old.run("SET a v", "WAIT 2 0")
+    await site.sleep(2)
+    stale.stall(8)
+    old.kill()
+    await elected(site, new)
+    await site.sleep(1)
+    if has_written:
+        await new.repeat("SET a confirmed")
+    await site.sleep(0.3)
+    new.kill()
+    await site.sleep(20)
+    assert stale.is_primary != has_written

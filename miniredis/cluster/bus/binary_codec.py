@@ -159,7 +159,7 @@ def encode(message: Message, dialect: Dialect, wall_ms: int, by_tls: bool, tells
         case StartFailover(header=header):
             return _frame(header, START_FAILOVER, b"", by_tls)
         case Position():
-            raise ValueError("only a node that reads lines asks for a position")
+            raise ValueError("a position is always sent as a line")
 
 
 def _frame(

@@ -28,7 +28,7 @@ from miniredis.cluster.bus.binary_codec import (
 )
 from miniredis.cluster.bus.codec import BadFrame, Decoder, encode, holds_all, sender_of
 from miniredis.cluster.bus.seal import HELLO, NONCE_BYTES, NotAuthentic, Seal
-from miniredis.cluster.protocol.messages import MAX_PUBLISHED, Message, Publish
+from miniredis.cluster.protocol.messages import MAX_PUBLISHED, Message, Position, Publish
 from miniredis.cluster.protocol.node import ClusterNode, Link
 from miniredis.cluster.protocol.participant import Participant
 from miniredis.dispatch.problems import ProblemKind, Problems
@@ -216,7 +216,8 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
 
     def write(self, message: Message) -> int:
         """Send a message; return its size in bytes."""
-        if not self.writes_lines or (self.reads_binary and not holds_all(message)):
+        # Only a node that reads lines gets a position, also on a new link that it has not answered yet.
+        if not (self.writes_lines or isinstance(message, Position)) or (self.reads_binary and not holds_all(message)):
             data = self.bus.frame_of(message, self.dialect, self.writes_lines or not self.has_received)
         elif self.seal is None:
             data = b"\n".join([*self.bus.lines_of(message), b""])

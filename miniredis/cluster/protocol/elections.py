@@ -35,8 +35,6 @@ DELAY_SHARE = 30
 #: Redis waits up to a second, and a second more for each rank, whatever the node timeout.
 REDIS_RANK_MS = 1200
 MIN_ELECTION_MS = 2000
-#: The first write of a primary adds at least this to its offset, with its SELECT.  A ping adds 14.
-FIRST_WRITE_BYTES = 43
 
 
 def later_siblings(view: ClusterView, node: ClusterNode) -> list[ClusterNode]:
@@ -283,7 +281,7 @@ class Election:
         later, last = later_siblings(self.view, self.view.myself), primary.position
         if last is None or not last.source.replaces(self.view.world.data_source()):
             return len(later) > 0
-        return last.has_written or any(each.offset >= last.header.offset + FIRST_WRITE_BYTES for each in later)
+        return last.has_written or any(each.position is not None and each.position.has_written for each in later)
 
     def _may_be_outdated(self) -> bool:
         own = self.view.world.data_source()

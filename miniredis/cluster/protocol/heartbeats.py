@@ -16,6 +16,7 @@ from miniredis.cluster.protocol.node import (
     HANDSHAKE,
     MEET,
     NOADDR,
+    READS_POSITIONS,
     TO_STRANGER,
     ClusterNode,
     Link,
@@ -149,6 +150,7 @@ class Heartbeats(Sender):
             view.save_later(sync=True)
         sender.offset = header.offset
         sender.announced_epoch, sender.announced_slots = header.config_epoch, header.slots
+        sender.reads_positions = header.flags & READS_POSITIONS != 0
         sender.is_unsaved = header.flags & CANNOT_VOTE != 0
         # A node opens links only to those that it knows.
         sender.knows_us = link.node is None or (sender.knows_us and not header.flags & TO_STRANGER)

@@ -146,7 +146,7 @@ class Position:
     header: Header
     source: DataSource
     may_stand: bool  # nothing is known that keeps it from an election
-    has_written: bool = True  # False: a primary whose data has not changed since its promotion
+    has_written: bool = True  # its primary has had a write since its promotion; a replica repeats what it was told
 
 
 Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover | Position

@@ -69,6 +69,7 @@ class ClusterNode:
         "link",
         "link_failure",
         "position",
+        "reads_positions",
         "offset",
         "orphaned_ms",
         "ping_sent_ms",
@@ -118,6 +119,7 @@ class ClusterNode:
         self.voted_ms = 0  # when we last voted for one of its replicas
         self.orphaned_ms = 0  # since when it has had no working replica
         self.offset = 0
+        self.reads_positions = False
         self.position: Position | None = None  # of our primary, or of a sibling that we have a link to
         #: The primaries that reported it as failing, and when.
         self.failure_reports: dict[bytes, int] = {}

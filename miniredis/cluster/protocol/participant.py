@@ -26,7 +26,6 @@ from miniredis.cluster.protocol.node import (
     MYSELF,
     NOFAILOVER,
     PRIMARY,
-    READS_POSITIONS,
     REPLICA,
     ClusterNode,
     Link,
@@ -49,7 +48,7 @@ class Participant(Heartbeats):
         self.desertion = Desertion(view)
         self.takeovers = 0
         self._announced_ip = b""
-        #: Whether this primary had written when it last pinged its shard for that; None on a replica.
+        #: Whether this primary had written when it last told its shard so; None on a replica.
         self._had_written: bool | None = True
         self.announce()
 
@@ -81,17 +80,18 @@ class Participant(Heartbeats):
             self._note_received(sender, link, header)
         if isinstance(message, Ping):
             self._receive_ping(link, message, sender)
-            if sender is not None and message.header.flags & READS_POSITIONS:
-                self._tell_position(sender, link)
+            # A replica of our shard gets our position for each ping, also for the one that begins its election.
+            if sender is not None and sender.reads_positions and sender.primary is self.myself.head():
+                self.send(link, self._position())
         elif sender is not None:
             self._receive_other(message, sender)
         self.settle()
 
-    def _tell_position(self, node: ClusterNode, link: Link) -> None:
-        """Answer each ping of a replica of our shard: the one that begins its election, too."""
-        if node.primary is self.myself.head():
-            source, may_stand = self.world.data_source(), self.election.may_stand()
-            self.send(link, Position(self.header(), source, may_stand, self.world.has_written()))
+    def _position(self) -> Position:
+        source, last = self.world.data_source(), self.myself.head().position
+        was_told = last is not None and last.has_written and last.source.history == source.history
+        has_written = self.world.has_written() if self.myself.is_primary else was_told
+        return Position(self.header(), source, self.election.may_stand(), has_written)
 
     def _receive_other(self, message: Message, sender: ClusterNode) -> None:
         view = self.view
@@ -158,12 +158,13 @@ class Participant(Heartbeats):
         self.settle()
 
     def _announce_first_write(self) -> None:
-        """Ping the shard after a promotion, and after the first write since: each answer gets our position."""
+        """Tell the shard our position after a promotion and after the first write: we may die before the next ping."""
         has_written = self.world.has_written() if self.myself.is_primary else None
         if has_written is not None and has_written != self._had_written:
             for node in self.view.peers():
-                if node.shard_id == self.myself.shard_id:  # it may not have told us yet that it follows us
-                    self.ping(node)
+                # The node may not have told us yet that it follows us.
+                if node.reads_positions and node.shard_id == self.myself.shard_id:
+                    self.send_to(node, self._position())
         self._had_written = has_written
 
     def _seek_election(self) -> None:

@@ -217,11 +217,11 @@ def test_with_a_validity_factor_a_replica_that_has_missed_a_failover_leaves_it_t
         assert Election(scene).step(False) == Action.ANNOUNCE
 
 
-def test_a_sibling_can_show_a_write_that_the_primary_has_not_told():
-    for offset, obstacle in [(142, Obstacle.NONE), (143, Obstacle.OUTDATED)]:
+def test_a_sibling_can_tell_of_a_write_that_the_candidate_has_not_heard_of():
+    for has_written, obstacle in [(False, Obstacle.NONE), (True, Obstacle.OUTDATED)]:
         source = DataSource(b"o", b"new", 8)
-        scene = Scene("candidate", failed__position=Position(Stub(offset=100), source, True, has_written=False))
-        scene.sibling.offset, scene.sibling.position = offset, Position(None, source, False)
+        scene = Scene("candidate", failed__position=Position(None, source, True, has_written=False))
+        scene.sibling.position = Position(None, source, False, has_written)
         election = Election(scene)
         election.step(False)
         assert election.obstacle == obstacle
