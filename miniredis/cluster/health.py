@@ -338,7 +338,7 @@ def _explain(node: ClusterNode) -> tuple[str, str]:
 def _if_gone(node: ClusterNode) -> str:
     forget = "send CLUSTER FORGET with its ID to each other node"
     if node.slots and node.working_replicas():
-        check = "If cluster_failover_stuck there names a node with later writes, choose that one"
+        check = "If INFO problems there names a node with later writes, choose that one"
         return f"If it is gone for good, send CLUSTER FAILOVER TAKEOVER to {WITH_DATA}.  {check}.  Then {forget}."
     if node.slots:
         give = "run redis-cli --cluster fix, or CLUSTER ADDSLOTSRANGE if no node has keys of its slots"
