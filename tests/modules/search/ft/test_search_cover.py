@@ -8,6 +8,7 @@ from struct import pack
 import pytest
 from twisted.internet.defer import Deferred
 
+from miniredis.cluster.queries import gathering
 from miniredis.cluster.queries.gathering import SHARD_MISSING
 from miniredis.cluster.queries.shared_links import CONNECTIONS_PER_NODE
 from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA
@@ -16,6 +17,7 @@ from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands import shard_commands
 from miniredis.modules.search.ft.coordinator import scopes
 from miniredis.modules.search.ft.index_access import NOT_PERMITTED
+from miniredis.resp.errors import ReplyError
 from miniredis.testing.faults import ERROR, FaultRule
 from modules.searching_cluster import SearchingCluster
 from replication.synchronous.machines import Client, Restart
@@ -417,6 +419,21 @@ def test_a_node_that_has_given_its_last_slot_away_answers_for_nobody_until_it_ha
     assert not world.cluster(leaving).world.has_copy()
     assert Client(leaving).call("_FT.SHARD FT.SEARCH i *").startswith(b"-MASTERDOWN")
     assert [count_at(server) for server in (leaving, heir)] == [b"*1\r\n:10\r\n"] * 2
+
+
+@pytest.mark.interpreted
+def test_a_query_asks_again_if_a_former_primary_refuses_the_definition_of_the_index(monkeypatch):
+    library, ask = Library(), gathering.ask
+    refusals = [ReplyError(b"READONLY You can't write against a read only replica.")]
+
+    async def refused_once(question, node, order, patience_s):
+        if refusals and node is not question.cluster.view.myself:
+            raise refusals.pop()
+        return await ask(question, node, order, patience_s)
+
+    monkeypatch.setattr(gathering, "ask", refused_once)
+    library.check(queries=QUERIES[:1])
+    assert not refusals
 
 
 def patient_shards():
