@@ -186,7 +186,7 @@ class Replication:
         raise NotImplementedError
 
     def data_origin(self) -> bytes:
-        """Whose data this server has; unlike the replication ID, it outlasts restarts and failovers."""
+        """The name of our data set.  Unlike the replication ID, it outlasts restarts and failovers."""
         raise NotImplementedError
 
     def snapshot_origin(self) -> list[tuple[bytes, bytes]]:

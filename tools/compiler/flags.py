@@ -10,8 +10,6 @@ _OF_SYSTEM = {
     # Let functions call each other directly, and not through a table that other libraries could change.
     "linux": ["-fvisibility=hidden", "-fno-semantic-interposition", "-fno-plt"],
     "win32": [
-        # The pyconfig.h of Python 3.11 defines it only for Microsoft's compiler.
-        "-DMS_WIN64=",
         # GCC does not align the stack for AVX there (its bug 54412), so aligned moves would crash.
         "-Wa,-muse-unaligned-vector-move",
         # A DLL hides its names anyway, and GCC warns of each request to do so.
