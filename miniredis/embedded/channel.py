@@ -24,6 +24,7 @@ import json
 import os
 import socket
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Final, NamedTuple
 
 from miniredis import operating_system
@@ -185,6 +186,19 @@ def receive_with_port[Line: (Greeting, Welcome)](
         raise
     # The secret is removed from the message, which is kept for long and may appear in error reports.
     return message._replace(tcp_secret=""), received_port(message.tcp_port, message.tcp_secret, descriptors)
+
+
+def end(connection: socket.socket) -> None:
+    """Close a connection, and end it also for a child that has a copy.  This does not wait or raise.
+
+    An unread message may carry the TCP port, which such a copy would keep open.
+    """
+    with connection, suppress(OSError):
+        if connection.fileno() < 0:  # a daemon has closed the descriptor, and may use its number for another socket
+            return
+        connection.shutdown(socket.SHUT_RDWR)
+        while connection.recv(READ_BYTES):  # the system closes the descriptors that it does not deliver
+            pass
 
 
 def is_readable(sockets: list[socket.socket], timeout_s: float) -> bool:

@@ -81,8 +81,7 @@ class Greeter:
     def hang_up(self) -> None:
         """End the connection, also for a child that was forked meanwhile.  Does not raise."""
         if (connection := self.take()) is not None:
-            with connection, suppress(OSError):
-                connection.shutdown(socket.SHUT_RDWR)
+            channel.end(connection)
 
     def leave_to_parent(self) -> None:
         """In a forked child, close the copy of the connection without ending it for the parent.  Does not raise."""

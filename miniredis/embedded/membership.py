@@ -36,7 +36,7 @@ from miniredis.embedded.greeter import DATA_LOST, MAX_GREETINGS, Greeter
 from miniredis.embedded.keywords import WITHHELD
 from miniredis.embedded.launch import start_server
 from miniredis.embedded.sockets import CLIENTS, Sockets
-from miniredis.embedded.tcp_port import TcpPort, open_port
+from miniredis.embedded.tcp_port import TcpPort, give_up_port, open_port
 from miniredis.embedded.threads import StepLock, warn_later
 from miniredis.embedded.users_lock import UsersLock
 from miniredis.embedded.watcher import Watcher
@@ -92,6 +92,8 @@ class Membership:
         self._greeter = Greeter(folder)
         #: The connection that tells of the server's end and of news.
         self._connection: socket.socket | None = None
+        #: The process that has made that connection.  A child only closes its copy.
+        self._connected_pid = self._pid
         #: The use whose `join` is under way.
         self._joining: Use | None = None
         self._tcp_port: TcpPort | None = None
@@ -198,6 +200,8 @@ class Membership:
             self.inherited_url = port.url()
         self._set_connection(None)
         self._close_port()
+        if self._lock.was_held_at_fork():
+            give_up_port(self.folder)
 
     def open_port(self) -> TcpPort | None:
         """Open the TCP port.  Raises `OpenError`.
@@ -545,10 +549,13 @@ class Membership:
             raise OpenError(self.folder.path, welcome.refusal)
 
     def _set_connection(self, connection: socket.socket | None) -> None:
-        old, self._connection = self._connection, connection
+        old, is_own = self._connection, self._connected_pid == os.getpid()
+        self._connection, self._connected_pid = connection, os.getpid()
         if self._watcher is not None:
             self._watcher.watch(connection)
-        if old is not None:
+        if old is not None and is_own:
+            channel.end(old)
+        elif old is not None:
             old.close()
 
     def _disconnect(self) -> None:

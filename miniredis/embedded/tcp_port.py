@@ -17,10 +17,11 @@ import socket
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
+from weakref import WeakSet
 
 from miniredis.data_folder.folder import Folder
 from miniredis.operating_system import LockMode, sharing, unpatched
-from miniredis.operating_system.descriptors import Descriptor
+from miniredis.operating_system.descriptors import Descriptor, give_up_file, give_up_sockets
 
 LOOPBACK: Final = "127.0.0.1"
 #: The ports to choose from.  They are below the ports that systems give to outgoing connections, so that a port is
@@ -30,6 +31,9 @@ PORT_ATTEMPTS: Final = 100
 SECRET_BYTES: Final = 24
 LOCK_FILE: Final = "tcp.lock"
 URL_FILE: Final = "tcp.json"
+
+#: The sockets that `open_port` is binding.  A forked child cannot find them by their address yet.
+_binding: Final[WeakSet[socket.socket]] = WeakSet()
 
 
 class TcpPort(NamedTuple):
@@ -116,6 +120,18 @@ def received_port(number: int, secret: str, descriptors: Sequence[int]) -> TcpPo
     return None
 
 
+def give_up_port(folder: Folder) -> None:
+    """In a child that was just forked, close the copies of the port that no `TcpPort` has.  Does not raise.
+
+    Another thread of the parent may have been opening, receiving or closing the port.
+    """
+    with suppress(OSError):  # the port has never been open
+        for listening in list(_binding):
+            listening.close()
+        give_up_file(folder.file(LOCK_FILE))
+        give_up_sockets([(LOOPBACK, _last_url(folder)[0])], ())
+
+
 def close_all(descriptors: Sequence[int]) -> None:
     for descriptor in descriptors:
         unpatched.os.close(descriptor)
@@ -134,11 +150,16 @@ def _last_url(folder: Folder) -> tuple[int, str]:
 
 
 def _listen(number: int) -> socket.socket | None:
-    with suppress(OSError):
-        listening = unpatched.socket.create_server((LOOPBACK, number), backlog=socket.SOMAXCONN)
+    _binding.add(listening := unpatched.socket.socket())
+    try:
+        listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listening.bind((LOOPBACK, number))
+        listening.listen(socket.SOMAXCONN)
         listening.setblocking(False)  # noqa: FBT003
-        return listening
-    return None
+    except OSError:
+        listening.close()
+        return None
+    return listening
 
 
 def _listen_anywhere() -> socket.socket:

@@ -65,6 +65,10 @@ class StepLock:
         """Whether the holder is a thread that Python has frozen at its end."""
         return sys.is_finalizing() and self._own().locked()
 
+    def was_held_at_fork(self) -> bool:
+        """Whether the parent had the lock; only for a child that was just forked."""
+        return any(lock.locked() for lock in self._locks.values())
+
     def _own(self) -> unpatched.thread.LockType:
         return self._locks.setdefault(os.getpid(), unpatched.thread.allocate_lock())
 

@@ -70,23 +70,34 @@ class KeptSocket(unpatched.socket.socket):
 
 
 def give_up_sockets(addresses: Container[object], descriptors: Container[int]) -> None:
-    """In a child that was just forked, close the sockets that have these local addresses or these descriptors.
+    """In a child that was just forked, close the sockets that have these local addresses or these descriptors."""
 
-    Their numbers stay taken, by the null device, since the objects that own them will close them.
-    """
-    calls, sockets = unpatched.os, unpatched.socket
-    timeout = sockets.getdefaulttimeout()
-    sockets.setdefaulttimeout(None)  # or else each socket that is examined would become non-blocking
+    def is_unwanted(number: int) -> bool:
+        return (address := _address_of(number)) is not None and (address in addresses or number in descriptors)
+
+    timeout = unpatched.socket.getdefaulttimeout()
+    unpatched.socket.setdefaulttimeout(None)  # or else each socket that is examined would become non-blocking
     try:
-        with suppress(OSError):  # no descriptor is free, or the system does not list them
-            numbers = [int(name) for name in calls.listdir("/dev/fd")]
-            null = calls.open("/dev/null", calls.O_RDWR)
-            for number in numbers:
-                if (address := _address_of(number)) is not None and (address in addresses or number in descriptors):
-                    calls.dup2(null, number, inheritable=False)
-            calls.close(null)
+        _give_up(is_unwanted)
     finally:
-        sockets.setdefaulttimeout(timeout)
+        unpatched.socket.setdefaulttimeout(timeout)
+
+
+def give_up_file(path: str) -> None:
+    """In a child that was just forked, close all descriptors of a file.  Raises `OSError` if the file is missing."""
+    status = unpatched.os.stat(path)
+    _give_up(lambda number: Descriptor(number).identity == (status.st_dev, status.st_ino))
+
+
+def _give_up(is_unwanted: Callable[[int], bool]) -> None:
+    """The numbers stay taken, by the null device, since the objects that own them will close them."""
+    calls = unpatched.os
+    with suppress(OSError):  # no descriptor is free, or the system does not list them
+        numbers = [int(name) for name in calls.listdir("/dev/fd")]
+        null = calls.open("/dev/null", calls.O_RDWR)
+        for number in filter(is_unwanted, numbers):
+            calls.dup2(null, number, inheritable=False)
+        calls.close(null)
 
 
 def _address_of(number: int) -> object:

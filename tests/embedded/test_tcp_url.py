@@ -313,6 +313,48 @@ def test_an_idle_child_counts_as_a_user_and_does_not_block_the_port(tmp_path: Pa
     assert not is_served(tmp_path)
 
 
+FORKED_AT_EACH_STEP = """
+import os, sys, threading, time, warnings
+sys.path.append(sys.argv[2])
+import miniredis, miniredis.embedded.database
+from embedded.processes import eventually, pass_on_thread_hooks
+from miniredis.embedded import handles
+warnings.simplefilter("ignore", DeprecationWarning)
+(reading, writing), seen, handles.PORT_WAIT_S = os.pipe(), set(), 1
+
+def fork_idle_child(frame, event, called):
+    place = frame.f_code, frame.f_lasti, frame.f_back and frame.f_back.f_lasti
+    is_near = os.path.basename(frame.f_code.co_filename) in ("tcp_port.py", "channel.py", "control.py")
+    if (is_near or "port" in frame.f_code.co_name) and event == "c_return" and place not in seen:
+        seen.add(place)
+        if not os.fork():
+            os.close(writing)
+            os.read(reading, 1)
+            os._exit(0)
+
+pass_on_thread_hooks()
+threading.setprofile(fork_idle_child)
+urls = set()
+for _ in ("binds the port", "receives the port"):
+    with miniredis.open(sys.argv[1]) as db:
+        urls.add(db.tcp_url)
+        pid = db.client().info()["process_id"]
+threading.setprofile(None)
+os.kill(pid, 9)
+eventually(lambda: not db._membership.folder.has_server() and not os.path.exists(f"/proc/{pid}/fd/0"))
+with miniredis.open(sys.argv[1]) as db:
+    print(urls == {db.tcp_url}, len(seen) > 20)
+    os.close(writing)
+    for _ in seen:
+        os.wait()
+"""
+
+
+@pytest.mark.slow
+def test_a_child_that_is_forked_while_the_port_is_passed_does_not_block_it(tmp_path: Path) -> None:
+    assert output_of(FORKED_AT_EACH_STEP, tmp_path, Path(__file__).parents[1]) == "True True\n"
+
+
 FORKED_WITHOUT_RIGHTS = """
 import os, sys, miniredis, redis
 db = miniredis.open(sys.argv[1])
