@@ -13,7 +13,7 @@ from miniredis.cluster.ownership.held_slots import HeldSlots
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, parse_record, ranges_in, slots_of
 from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.environment import Environment, Settings
-from miniredis.cluster.protocol.messages import DataSource
+from miniredis.cluster.protocol.messages import DataSource, LastWrite
 from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
 from miniredis.cluster.protocol.view import ClusterView
@@ -49,6 +49,8 @@ DOCUMENTS_AT_ONCE = 4
 NO_DATA_MS = 1 << 40
 #: The connections of a process that ends close within this time of each other.
 CLOSING_MS = 500
+#: A node remembers this number of replication IDs without a write.
+MAX_HISTORIES = 8
 #: The name of the note with the slot record.
 RECORD_NOTE = b"slots"
 NO_RECORD = SlotRecord()
@@ -88,7 +90,9 @@ class EngineEnvironment(Environment):
         engine.keyspace.values.register_aux(self.notes)
         self.held = HeldSlots(engine.config, engine.time)
         self._role_changes = 0
-        self._dirty_at_promotion = -1
+        self._last_write = LastWrite()
+        #: The count of writes for which `_last_write` holds.
+        self._writes = 0
         #: The epoch in which this process has replaced its primary; 0 if it has not.
         self.promotion_epoch = 0
         #: With a bit for each slot: those of which clients read all keys here, those whose keys are leaving or arriving
@@ -231,6 +235,9 @@ class EngineEnvironment(Environment):
 
     def begin(self) -> None:
         """The data is loaded."""
+        if (replication := self.engine.role.replication) is not None and replication.data_source:
+            self._writes = self.engine.effects.dirty
+            self._last_write = LastWrite((replication.data_source,), self.offset())
         if self.view is not None and self.view.myself.primary is not None:
             self._replicate(self.view.myself.primary)
         self.has_begun, self.begun_ms = True, self.now_ms()
@@ -270,6 +277,11 @@ class EngineEnvironment(Environment):
         replication, view = self.engine.role.replication, self.view
         if replication is None or view is None or not self.has_begun:
             return
+        last, history = self._last_write, self.history()
+        if self._writes != self.engine.effects.dirty:
+            self._writes, self._last_write = self.engine.effects.dirty, LastWrite((history,), self.offset())
+        elif history not in last.histories:
+            self._last_write = LastWrite((*last.histories, history)[-MAX_HISTORIES:], last.offset)
         if view.is_up if view.myself.is_primary else replication.is_link_up():
             replication.data_source, replication.data_epoch = self.history(), view.myself.head().config_epoch
 
@@ -290,8 +302,9 @@ class EngineEnvironment(Environment):
     def lacks_data(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.lacks_data()
 
-    def has_written(self) -> bool:
-        return self.engine.effects.dirty != self._dirty_at_promotion
+    def last_write(self) -> LastWrite:
+        self.note_data_source()
+        return self._last_write
 
     def has_synced(self) -> bool:
         return self._was_synced or self.is_in_step()
@@ -344,7 +357,6 @@ class EngineEnvironment(Environment):
 
     def took_over(self) -> None:
         self.promotion_epoch = self.view.current_epoch if self.view is not None else 0
-        self._dirty_at_promotion = self.engine.effects.dirty
         self._role_changes += 1
         self.drop_keys(sorted(set[int]().union(*self.announced.values())))
         self.announced.clear()

@@ -11,9 +11,10 @@ from miniredis.replication.interfaces import Network, Storage
 PRIMARY_LINK: Final = ProblemKind(
     "primary_link",
     "Start the primary if it still has its data, or check the network and its bind.  Without its data it would empty "
-    "this replica: check that the keys here are the right ones, and promote the replica instead, by SENTINEL FAILOVER "
-    "if sentinels watch it, else by REPLICAOF NO ONE or CLUSTER FAILOVER FORCE.  If the address is wrong, correct it "
-    "with REPLICAOF, or in a cluster the primary's cluster-announce-ip and cluster-announce-port.",
+    "this replica: check that the keys here are the right ones and that no other replica has later writes, and "
+    "promote the replica instead, by SENTINEL FAILOVER if sentinels watch it, else by REPLICAOF NO ONE or CLUSTER "
+    "FAILOVER FORCE.  If the address is wrong, correct it with REPLICAOF, or in a cluster the primary's "
+    "cluster-announce-ip and cluster-announce-port.",
     grace_ms=5000,
 )
 FULL_SYNC: Final = ProblemKind("full_sync", "See the log of the primary. This replica tries again.")

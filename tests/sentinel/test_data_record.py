@@ -1945,8 +1945,9 @@ async def test_a_planned_failover_waits_until_a_former_primary_has_the_new_histo
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("story", ["idle", "restart", "expired backlog"])
-async def test_a_planned_failover_without_a_link_needs_the_same_history(site, story):
+@pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
+@pytest.mark.parametrize("story", ["same history", "restart", "expired backlog"])
+async def test_a_planned_failover_without_a_link_needs_the_same_data(site, story, has_written):
     _, _, primary, replica = await site.start_cluster(0, 0, 1, **LOG, repl_ping_replica_period=1000, repl_timeout=2000)
     await primary.run("SET a v", "WAIT 1 0")
     await site.sleep(1)
@@ -1956,11 +1957,11 @@ async def test_a_planned_failover_without_a_link_needs_the_same_history(site, st
     if story == "expired backlog":
         await primary.run("CONFIG SET repl-backlog-ttl 1")
     await site.sleep(3)
-    if story != "idle":
+    if has_written:
         await primary.repeat("SET a confirmed")
     await replica.run("CLUSTER FAILOVER")
     await site.sleep(4)
-    assert replica.is_primary == (story == "idle")
+    assert replica.is_primary != has_written
 
 
 @pytest.mark.parametrize("story", ["no origin", "flush"])
@@ -2018,3 +2019,66 @@ async def test_a_replica_that_hangs_through_a_failover_learns_of_the_writes_sinc
     new.kill()
     await site.sleep(20)
     assert stale.is_primary != has_written
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
+@pytest.mark.parametrize("voters", ["running", "restarted"])
+async def test_a_replica_that_was_cut_off_from_the_bus_learns_of_the_writes_from_others(site, voters, has_written):
+    *others, old, new, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=30)
+    await old.run("SET a v", "WAIT 2 0")
+    await site.sleep(2)
+    with site.cut(stale, *others, old, new):
+        old.kill()
+        await elected(site, new)
+        await site.sleep(1)
+        if has_written:
+            await new.repeat("SET a confirmed")
+        for each in others if voters == "restarted" else ():
+            await restart(each)
+        await site.sleep(3)
+        new.kill()
+        await site.sleep(3)
+    await site.sleep(20)
+    assert stale.is_primary != has_written
+    if has_written:
+        assert b"has missed a failover" in stale.peek("INFO problems")
+        await new.boot()
+        await stale.shows(30, master_link_status="up")
+        assert await stale.run("READONLY", "GET a") == b"confirmed"
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
+async def test_a_replica_that_has_missed_two_failovers_lacks_the_writes_between_them(site, has_written):
+    _, _, first, second, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=30)
+    await first.run("SET a v", "WAIT 2 0")
+    await cut_off(stale)
+    await swap_roles(second)
+    if has_written:
+        await second.repeat("SET a confirmed")
+    await site.sleep(5)
+    await swap_roles(first)
+    await site.sleep(1)
+    for each in (first, second):
+        each.kill()
+    await site.sleep(20)
+    assert stale.is_primary != has_written
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("missed", ["SET a confirmed", "PING"])
+async def test_a_replica_that_has_missed_a_failover_must_have_the_writes_before_it(site, missed):
+    settings = {"cluster_replica_validity_factor": 30, "repl_ping_replica_period": 1}
+    _, _, old, new, stale = await site.start_cluster(0, 0, 2, **LOG, **settings)
+    await old.run("SET a v", "WAIT 2 0")
+    await site.sleep(0.3)
+    await cut_off(stale)
+    await site.sleep(3)
+    await old.run(missed)
+    await swap_roles(new)
+    await site.sleep(1)
+    for each in (old, new):
+        each.kill()
+    await site.sleep(20)
+    assert stale.is_primary == (missed == "PING")

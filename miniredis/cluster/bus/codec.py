@@ -21,6 +21,7 @@ from miniredis.cluster.protocol.messages import (
     Fail,
     Gossip,
     Header,
+    LastWrite,
     Message,
     Ping,
     PingKind,
@@ -55,7 +56,7 @@ _BODY_WORDS: Final = {
     b"FAILOVER": 0,
     b"UPDATE": 3,
     b"PUBLISH": 3,
-    b"POSITION": 5,
+    b"POSITION": 7,
 }
 
 
@@ -228,15 +229,10 @@ def encode(message: Message) -> list[bytes]:
             return [b"%s UPDATE %s %s %d %s" % (VERSION, header, node_id, epoch, _slots(slots))]
         case StartFailover():
             return [b"%s FAILOVER %s" % (VERSION, header)]
-        case Position(source=source, may_stand=may_stand, has_written=has_written):
-            body = b"%s %s %d %d %d" % (
-                _text(source.origin),
-                _text(source.history),
-                source.epoch,
-                may_stand,
-                has_written,
-            )
-            return [b"%s POSITION %s %s" % (VERSION, header, body)]
+        case Position(node_id=node_id, source=source, may_stand=may_stand, last_write=last):
+            body = b"%s %s %d %d" % (_text(source.origin), _text(source.history), source.epoch, may_stand)
+            listed = b",".join(map(_text, last.histories)) or b"-"
+            return [b"%s POSITION %s %s %s %s %d" % (VERSION, header, node_id, body, listed, last.offset)]
         case Publish():
             return _published(header, message)
 
@@ -331,8 +327,9 @@ class Decoder:
         if kind == b"UPDATE":
             return Update(header, _read_id(rest[0]), _read_number(rest[1]), _read_slots(rest[2]))
         if kind == b"POSITION":
-            source = DataSource(_read_text(rest[0]), _read_text(rest[1]), _read_number(rest[2]))
-            return Position(header, source, bool(_read_number(rest[3], 1)), bool(_read_number(rest[4], 1)))
+            source = DataSource(_read_text(rest[1]), _read_text(rest[2]), _read_number(rest[3]))
+            last = LastWrite(tuple(filter(None, map(_read_text, rest[5].split(b",")))), _read_number(rest[6]))
+            return Position(header, _read_id(rest[0]), source, bool(_read_number(rest[4], 1)), last)
         return self._read_piece(header, rest, is_known)
 
     def _read_piece(self, header: Header, rest: list[bytes], is_known: bool) -> Message | None:

@@ -10,11 +10,11 @@ A vote is saved to disk before it is sent, and so is the epoch of a replica's el
 or be a candidate twice in an epoch.  With min-sync-replicas the winner also needs a takeover within its shard, which
 replication/synchronous/group.py explains.
 
-Replicas rank by their offsets, as in Redis.  But an offset from before a failover counts another history, so the nodes
-of a shard tell its replicas their `Position`.  A replica is *outdated* if another node has the same origin, a different
+Replicas rank by their offsets, as in Redis.  But an offset from before a failover counts another history, so nodes
+exchange their positions (positions.py).  A replica is *outdated* if another node has the same origin, a different
 replication ID and a higher config epoch.  Less proves nothing: the ID also changes at a restart, the epoch when slots
-are imported, and the origin when a primary has lost its files.  An outdated replica does not stand, unless the primary
-has had no write or the validity factor is 0; then it stands after its siblings.  Redis and release 0.8 tell no
+are imported, and the origin when a primary has lost its files.  An outdated replica does not stand, unless it has the
+last write of the primary or the validity factor is 0; then it stands after its siblings.  Redis and release 0.8 tell no
 position, and neither do their files.  A replica that has not synced with the failed primary leaves such a sibling the
 time of one election.
 """
@@ -65,7 +65,7 @@ class Obstacle(StrEnum):
     DATA_AGE = "data age"
     NO_DATA = "this replica has never had the data of its primary"
     NO_KEYS = "this replica has started without keys, and another one may have some"
-    OUTDATED = "this replica has missed a failover and the writes since"
+    OUTDATED = "this replica has missed a failover and lacks writes"
     UNFIT = "the data of this replica must not become that of a primary"
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
@@ -277,11 +277,11 @@ class Election:
         return 0 if all(map(self._is_outdated, ahead)) else len(ahead)
 
     def _lacks_writes(self, primary: ClusterNode) -> bool:
-        """Whether we have missed a failover, unless the new primary has said that it has had no write."""
-        later, last = later_siblings(self.view, self.view.myself), primary.position
-        if last is None or not last.source.replaces(self.view.world.data_source()):
-            return len(later) > 0
-        return last.has_written or any(each.position is not None and each.position.has_written for each in later)
+        """Whether we have missed a failover, unless the new primary has said that we have its last write."""
+        own, last = self.view.world.data_source(), primary.position
+        if last is None or not last.source.replaces(own):
+            return len(later_siblings(self.view, self.view.myself)) > 0
+        return last.outdates(own, self.view.world.offset())
 
     def _may_be_outdated(self) -> bool:
         own = self.view.world.data_source()

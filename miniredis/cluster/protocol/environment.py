@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from random import Random
 
 from miniredis.cluster.protocol.client_address import SAME_AS_NODES, ClientAddress
-from miniredis.cluster.protocol.messages import DataSource
+from miniredis.cluster.protocol.messages import DataSource, LastWrite
 from miniredis.cluster.protocol.node import ClusterNode, Link
 
 
@@ -109,9 +109,8 @@ class Environment:
         """Whether this node has min-sync-replicas."""
         return False
 
-    def has_written(self) -> bool:
-        """Whether the data of this primary may have changed since its promotion."""
-        return True
+    def last_write(self) -> LastWrite:
+        return LastWrite()
 
     def has_synced(self) -> bool:
         """Whether this replica has been in step with its present primary."""

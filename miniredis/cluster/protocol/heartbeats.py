@@ -65,9 +65,9 @@ class Heartbeats(Sender):
             link.sender.inbound = None
 
     def _drop_link(self, node: ClusterNode) -> None:
-        """A sibling may come back with other data.  The last position of our primary tells what we lack."""
+        """A sibling may come back with other data.  The last position of a primary tells what its replicas lack."""
         node.link = None
-        if node is not self.myself.primary:
+        if not node.is_primary and node is not self.myself.primary:
             node.position = None
 
     # -- sending pings
@@ -151,6 +151,7 @@ class Heartbeats(Sender):
         sender.offset = header.offset
         sender.announced_epoch, sender.announced_slots = header.config_epoch, header.slots
         sender.reads_positions = header.flags & READS_POSITIONS != 0
+        sender.position = sender.position if sender.reads_positions else None  # it now runs another release
         sender.is_unsaved = header.flags & CANNOT_VOTE != 0
         # A node opens links only to those that it knows.
         sender.knows_us = link.node is None or (sender.knows_us and not header.flags & TO_STRANGER)

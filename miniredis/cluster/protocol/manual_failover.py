@@ -73,5 +73,5 @@ class ManualFailover:
         world, position = self.view.world, self.view.myself.head().position
         if world.is_in_step():
             return world.offset() >= self.primary_offset
-        is_same_history = position is None or position.source.history == world.data_source().history
-        return is_same_history and world.offset() == self.primary_offset
+        is_same_data = position is None or world.data_source().history in position.last_write.histories
+        return is_same_data and world.offset() == self.primary_offset

@@ -16,6 +16,8 @@ from miniredis.dispatch.roles import NAMED_LATER
 NO_AGE: Final = -1
 #: The maximum length of channel and message together.
 MAX_PUBLISHED: Final = 64 * 1024 * 1024
+#: The size of a ping in the replication stream.  Every write is longer.
+PING_BYTES: Final = 14
 
 
 class PingKind(IntEnum):
@@ -139,14 +141,32 @@ class DataSource:
         return is_comparable and self.history != other.history and self.epoch > other.epoch
 
 
+@dataclass(slots=True, frozen=True)
+class LastWrite:
+    """Where the last write of a node's data is.  Offsets alone cannot tell, since they also count pings."""
+
+    #: The replication ID of that write, and those that the data has had since.
+    histories: tuple[bytes, ...] = ()
+    offset: int = 0  # up to a tick after that write, so it may include a ping
+
+    def is_within(self, history: bytes, offset: int) -> bool:
+        """Whether a copy at this place has the write."""
+        return history in self.histories and (history != self.histories[0] or offset + PING_BYTES >= self.offset)
+
+
 @dataclass(slots=True)
 class Position:
-    """A node tells a replica of its shard which history its offset counts.  Only lines have this message."""
+    """Which history the offset of a node counts.  Only lines have this message."""
 
     header: Header
+    node_id: bytes  # the sender, or a silent primary whose last position the sender repeats
     source: DataSource
     may_stand: bool  # nothing is known that keeps it from an election
-    has_written: bool = True  # its primary has had a write since its promotion; a replica repeats what it was told
+    last_write: LastWrite = LastWrite()
+
+    def outdates(self, other: DataSource, offset: int) -> bool:
+        """Whether the other data has missed a failover, and lacks a write."""
+        return self.source.replaces(other) and not self.last_write.is_within(other.history, offset)
 
 
 Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover | Position

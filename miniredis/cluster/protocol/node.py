@@ -120,7 +120,7 @@ class ClusterNode:
         self.orphaned_ms = 0  # since when it has had no working replica
         self.offset = 0
         self.reads_positions = False
-        self.position: Position | None = None  # of our primary, or of a sibling that we have a link to
+        self.position: Position | None = None  # of a primary, or of a sibling that we have a link to
         #: The primaries that reported it as failing, and when.
         self.failure_reports: dict[bytes, int] = {}
         self.link: Link | None = None  # the link that we opened
@@ -228,6 +228,8 @@ class Link:
         self.created_ms = created_ms
         self.is_up = False
         self.began_with_meet = False
+        #: Whether we have answered a ping on it with our position.
+        self.has_position = False
         self.peer_ip = b""
         self.local_ip = b""
 

@@ -31,6 +31,7 @@ from miniredis.cluster.protocol.node import (
     Link,
 )
 from miniredis.cluster.protocol.nodes_file import render
+from miniredis.cluster.protocol.positions import Positions
 from miniredis.cluster.protocol.replica_migration import new_primary
 from miniredis.cluster.protocol.sending import kind_name
 from miniredis.cluster.protocol.view import ClusterView
@@ -45,11 +46,10 @@ class Participant(Heartbeats):
         super().__init__(world, view)
         self.voter = Voter(view, self.save_now)
         self.election = Election(view)
+        self.positions = Positions(self, self.election)
         self.desertion = Desertion(view)
         self.takeovers = 0
         self._announced_ip = b""
-        #: Whether this primary had written when it last told its shard so; None on a replica.
-        self._had_written: bool | None = True
         self.announce()
 
     def announce(self) -> None:
@@ -80,18 +80,11 @@ class Participant(Heartbeats):
             self._note_received(sender, link, header)
         if isinstance(message, Ping):
             self._receive_ping(link, message, sender)
-            # A replica of our shard gets our position for each ping, also for the one that begins its election.
-            if sender is not None and sender.reads_positions and sender.primary is self.myself.head():
-                self.send(link, self._position())
+            if sender is not None:
+                self.positions.answer_ping(link, sender)
         elif sender is not None:
             self._receive_other(message, sender)
         self.settle()
-
-    def _position(self) -> Position:
-        source, last = self.world.data_source(), self.myself.head().position
-        was_told = last is not None and last.has_written and last.source.history == source.history
-        has_written = self.world.has_written() if self.myself.is_primary else was_told
-        return Position(self.header(), source, self.election.may_stand(), has_written)
 
     def _receive_other(self, message: Message, sender: ClusterNode) -> None:
         view = self.view
@@ -106,6 +99,7 @@ class Participant(Heartbeats):
             case Publish(channel=channel, message=payload, is_sharded=is_sharded):
                 self.world.published(channel, payload, is_sharded)
             case VoteRequest():
+                self.positions.repeat_to(sender)  # the candidate reads it before it counts our vote
                 if self.voter.vote_for(sender, message.header):
                     self.send_to(sender, Vote(self.header()))
             case Vote():
@@ -126,10 +120,11 @@ class Participant(Heartbeats):
                 view.take_claims(node, epoch, slots)
             case StartFailover():
                 if self.manual.pause_primary(sender):
+                    self.positions.tell(sender)
                     # The ping contains the pause and our offset.
                     self.ping(sender)
             case Position():
-                sender.position = message
+                self.positions.receive(sender, message)
 
     # -- time
 
@@ -143,7 +138,7 @@ class Participant(Heartbeats):
         view.update_state()
         if self.myself.is_replica and self.myself.primary is not None:
             self.world.keep_following(self.myself.primary)
-        self._announce_first_write()
+        self.positions.tick()
         self.manual.step()
         self._seek_election()
         if self.desertion.is_suspected():
@@ -156,16 +151,6 @@ class Participant(Heartbeats):
                 self.follow(target)
         self.world.tick()
         self.settle()
-
-    def _announce_first_write(self) -> None:
-        """Tell the shard our position after a promotion and after the first write: we may die before the next ping."""
-        has_written = self.world.has_written() if self.myself.is_primary else None
-        if has_written is not None and has_written != self._had_written:
-            for node in self.view.peers():
-                # The node may not have told us yet that it follows us.
-                if node.reads_positions and node.shard_id == self.myself.shard_id:
-                    self.send_to(node, self._position())
-        self._had_written = has_written
 
     def _seek_election(self) -> None:
         """On a replica: check whether to take over, and continue an election."""

@@ -16,6 +16,7 @@ from miniredis.cluster.protocol.messages import (
     Fail,
     Gossip,
     Header,
+    LastWrite,
     Message,
     Ping,
     PingKind,
@@ -111,8 +112,8 @@ def test_published_messages_are_encoded_in_parts_and_joined(channel: bytes, payl
 @pytest.mark.parametrize(
     "message",
     [
-        Position(HEADER, DataSource(b"ab", OTHER, 7), True),
-        Position(HEADER, DataSource(), False, False),
+        Position(HEADER, OTHER, DataSource(b"ab", OTHER, 7), True, LastWrite((b"a" * 40, OTHER), 9)),
+        Position(HEADER, OTHER, DataSource(), False),
         Fail(HEADER, OTHER),
         VoteRequest(HEADER),
         Vote(HEADER),

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import SimpleNamespace as Stub
 
 from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter, best_sibling
 from miniredis.cluster.protocol.failures import FailureDetector
-from miniredis.cluster.protocol.messages import DataSource, Position
+from miniredis.cluster.protocol.messages import DataSource, LastWrite, Position
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, PRIMARY, REPLICA, ClusterNode
+from miniredis.cluster.protocol.positions import Positions
 from miniredis.cluster.protocol.ranges import ranges_of
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.dispatch.roles import NAMED_LATER
@@ -163,7 +165,7 @@ def test_a_candidate_waits_for_each_sibling_with_more_data():
 def sibling_of(scene, offset, history=None, epoch=0, may_stand=True, flags=REPLICA, origin=b"o"):
     node = ClusterNode(b"%d" % len(scene.failed.replicas), flags, 0)
     source = DataSource(origin, history, epoch)
-    node.offset, node.position = offset, None if history is None else Position(None, source, may_stand)
+    node.offset, node.position = offset, None if history is None else Position(None, node.id, source, may_stand)
     scene.failed.replicas.append(node)
 
 
@@ -209,7 +211,7 @@ def test_with_a_validity_factor_a_replica_that_has_missed_a_failover_leaves_it_t
         (DataSource(b"o", b"f", 0), False, 0, Obstacle.NONE),
     ]:
         scene = Scene("candidate", has_synced=lambda each=has_synced: each, failed__fail_ms=NOW - since_ms)
-        scene.sibling.position = source and Position(None, source, False)
+        scene.sibling.position = source and Position(None, b"s", source, False)
         election = Election(scene)
         assert (election.step(False) == Action.ANNOUNCE, election.obstacle) == (not obstacle, obstacle), source
         assert Election(scene).step(True) == Action.ANNOUNCE
@@ -217,14 +219,27 @@ def test_with_a_validity_factor_a_replica_that_has_missed_a_failover_leaves_it_t
         assert Election(scene).step(False) == Action.ANNOUNCE
 
 
-def test_a_sibling_can_tell_of_a_write_that_the_candidate_has_not_heard_of():
-    for has_written, obstacle in [(False, Obstacle.NONE), (True, Obstacle.OUTDATED)]:
-        source = DataSource(b"o", b"new", 8)
-        scene = Scene("candidate", failed__position=Position(None, source, True, has_written=False))
-        scene.sibling.position = Position(None, source, False, has_written)
+def test_any_node_can_tell_of_a_write_that_the_candidate_has_not_heard_of():
+    source = DataSource(b"o", b"new", 8)
+    idle, written = (Position(None, b"f", source, True, LastWrite(each, 50)) for each in [(b"f", b"new"), (b"new",)])
+    for known, repeated, obstacle in [
+        (idle, [], Obstacle.NONE),
+        (None, [idle], Obstacle.NONE),
+        (replace(idle, last_write=LastWrite((b"f", b"new"), 65)), [], Obstacle.OUTDATED),
+        (replace(idle, last_write=LastWrite((b"f", b"new"), 64)), [], Obstacle.NONE),
+        (replace(idle, last_write=LastWrite((b"first", b"f", b"new"), 65)), [], Obstacle.NONE),
+        (idle, [written], Obstacle.OUTDATED),
+        (None, [written, idle], Obstacle.OUTDATED),
+        (idle, [replace(written, node_id=b"v")], Obstacle.NONE),
+        (idle, [replace(written, source=DataSource(b"o", b"older", 0))], Obstacle.NONE),
+    ]:
+        scene = Scene("candidate", failed__position=known)
+        scene.sibling.position = Position(None, b"s", source, False)
         election = Election(scene)
+        for each in repeated:
+            Positions(Stub(view=scene), election).receive(scene.sibling, each)
         election.step(False)
-        assert election.obstacle == obstacle
+        assert election.obstacle == obstacle, (known, repeated)
 
 
 def test_data_without_an_origin_is_replaced_only_by_such_data():
@@ -243,7 +258,7 @@ def test_the_best_sibling_is_not_outdated_itself():
 
 def test_an_outdated_candidate_stops_waiting_when_the_later_sibling_is_gone():
     scene = Scene("candidate", validity_factor=0)
-    scene.sibling.position = Position(None, DataSource(b"o", b"new", 8), True)
+    scene.sibling.position = Position(None, b"s", DataSource(b"o", b"new", 8), True)
     election = Election(scene)
     election.step(False)
     scene.now += election.delay_ms()

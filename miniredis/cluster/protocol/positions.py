@@ -1,0 +1,68 @@
+"""Spreads the `Position` of nodes, from which a replica learns whether it lacks writes (elections.py).
+
+- The nodes of a shard answer each ping of one of its replicas with their position.
+- A primary also tells all other nodes: on each new link, and at once when its position changes.  That happens at a new
+  replication ID or epoch, and at the first write afterwards.
+- Any node repeats the last position of a silent primary to the replicas of that primary.  A replica that was cut off
+  during a failover may have nobody else to ask.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from miniredis.cluster.protocol.elections import Election
+from miniredis.cluster.protocol.messages import DataSource, Position
+from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
+from miniredis.cluster.protocol.sending import Sender
+
+
+class Positions:
+    def __init__(self, sender: Sender, election: Election) -> None:
+        self._sender = sender
+        self._election = election
+        self._view = sender.view
+        #: What this primary has last told all nodes.
+        self._announced: tuple[DataSource, tuple[bytes, ...]] = (DataSource(), ())
+
+    def tick(self) -> None:
+        """Announce a change without waiting for pings, since this primary may die before them."""
+        world = self._view.world
+        present = (world.data_source(), world.last_write().histories) if self._view.myself.is_primary else None
+        if present is not None and present != self._announced:
+            position = self._own()
+            for node in self._view.peers():
+                if node.reads_positions:
+                    self._sender.send_to(node, position)
+        self._announced = present or (DataSource(), ())
+
+    def answer_ping(self, link: Link, node: ClusterNode) -> None:
+        is_new_link = not link.has_position and self._announced[0].history
+        if node.reads_positions and (is_new_link or node.primary is self._view.myself.head()):
+            link.has_position = True
+            self._sender.send(link, self._own())
+        self.repeat_to(node)
+
+    def tell(self, node: ClusterNode) -> None:
+        if node.reads_positions:
+            self._sender.send_to(node, self._own())
+
+    def repeat_to(self, node: ClusterNode) -> None:
+        """Tell a replica the last position of its primary, if that primary is silent."""
+        primary = node.primary
+        if node.reads_positions and primary is not None and primary.flags & (PFAIL | FAIL) and primary.position:
+            self._sender.send_to(node, replace(primary.position, header=self._sender.header()))
+
+    def receive(self, node: ClusterNode, position: Position) -> None:
+        """A repeated position may be older than the one that we have, so it never takes back the news of a write."""
+        primary = self._view.myself.primary
+        if position.node_id == node.id:
+            node.position = position
+        elif primary is not None and position.node_id == primary.id:
+            own, offset, known = self._view.world.data_source(), self._view.world.offset(), primary.position
+            if position.source.replaces(own) and not (known and known.outdates(own, offset)):
+                primary.position = position
+
+    def _own(self) -> Position:
+        world, header = self._view.world, self._sender.header()
+        return Position(header, header.node_id, world.data_source(), self._election.may_stand(), world.last_write())
