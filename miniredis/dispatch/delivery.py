@@ -276,6 +276,10 @@ class Delivery:
             self._block_wall_us = self._time.wall_us()
         return self._block_wall_us
 
+    def advance_block_time(self) -> None:
+        """Let TIME go on in a busy script, as Redis does.  A script that waits for it would otherwise never end."""
+        self._block_wall_us = 0
+
 
 def _serve_nobody() -> None:
     pass

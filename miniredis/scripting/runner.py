@@ -290,6 +290,7 @@ class ScriptRunner(ScriptHost):
                 f"killing the script using the {self._kill_command().decode()} command. "
                 f"Script name is: {run.name.decode('latin-1')}.",
             )
+        engine.delivery.advance_block_time()
         if engine.process.while_busy is not None:
             engine.process.while_busy()
         return self.is_killed

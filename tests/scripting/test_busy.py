@@ -63,6 +63,12 @@ def test_other_clients_get_busy_and_can_kill_the_script(client: CommandClient, s
     assert server.logged[-1][1].startswith("Slow script detected: still in execution after")
 
 
+def test_the_time_of_a_script_advances_once_it_is_busy(client: CommandClient, server: BusyServer) -> None:
+    server.engine.time.wall_us = lambda: (1000 + server.turns) * 1_000_000
+    script = b"local first = redis.call('time')[1] while redis.call('time')[1] - first < 2 do end return first"
+    assert client(b"EVAL", script, b"0") == b"$4\r\n1000\r\n"
+
+
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize(
     "script",
