@@ -62,11 +62,11 @@ def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
     return longest_down_ms
 
 
-def holder_of_data(primary: Instance) -> Instance | None:
-    """A replica that answers and has the data, whatever else speaks against its promotion."""
+def holders_of_data(primary: Instance) -> list[Instance]:
+    """The replicas that answer and have the data, whatever else speaks against their promotion."""
     answering = [each for each in primary.replicas.values() if each.is_connected and each.info_ms and not each.is_down]
     holders = [each for each in answering if not (each.lacks_data() or each.may_lack_keys() or each.has_lost_writes())]
-    return next((each for each in holders if not each.is_alias_of(primary)), None)
+    return [each for each in holders if not each.is_alias_of(primary)]
 
 
 def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_forced: bool = False) -> Instance | None:
@@ -74,7 +74,8 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
 
     A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
     promotion, and only while the primary is down and no other replica offers the data.  The same holds for one that has
-    lost writes, unless the failover would choose a replica that is older still.
+    lost writes, unless the failover would choose a replica that is older still.  Before these, an operator gets a
+    replica with the data that has only lost its primary too long ago.
 
     A copy that is in step comes before one of the same data from before the last failover, whatever their offsets.
     """
@@ -86,7 +87,9 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     if good:
         best = min(good, key=_rank)
         good += [each for each in set_back if each.reached and best.likely_offset() < each.offset]
-    elif is_forced and primary.is_down and holder_of_data(primary) is None:
+    elif is_forced and primary.is_down and (holders := holders_of_data(primary)):
+        good = [each for each in holders if judged[each] is Objection.OUTDATED]
+    elif is_forced and primary.is_down:
         good = set_back or [each for each, found in judged.items() if found in WITHOUT_DATA]
     return min(good, key=_rank, default=None)
 

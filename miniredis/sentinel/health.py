@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from miniredis.dispatch.problems import Finding, ProblemKind
-from miniredis.sentinel.candidates import WITHOUT_DATA, Objection, holder_of_data, objection
+from miniredis.sentinel.candidates import WITHOUT_DATA, Objection, holders_of_data, objection
 from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.quorum import check_quorum
 from miniredis.sentinel.state import Sentinel, address_text
@@ -88,6 +88,7 @@ class SentinelHealth:
                 yield Finding(NO_FAILOVER, primary.name, verdict, remedy)
             if primary.is_agreed_down and primary.last_abort:
                 cause = f"The primary is down, and its failover has ended in {primary.last_abort}"
+                cause += f". {verdict}" if remedy else ""
                 yield Finding(FAILOVER_FAILED, primary.name, cause, f"{remedy}  {FAILOVER_FAILED.remedy}".strip())
 
     def do_its_scripts_succeed(self) -> Iterator[Finding]:
@@ -270,16 +271,19 @@ def _why_no_successor(sentinel: Sentinel, primary: Instance, now_ms: int) -> tup
         return reason, "Allow the user of that replica +replconf on the primary."
     if not primary.replicas and _link_failure(primary) == NO_PRIMARY:
         return f"The {_title(primary)} is not usable. {NO_PRIMARY}", _link_remedy(primary, NO_PRIMARY)
-    reasons: list[tuple[str, str]] = []
+    judged: list[tuple[Instance, Objection]] = []
     for replica in sorted(primary.replicas.values(), key=lambda each: each.priority == 0):
         found = objection(sentinel, primary, replica, now_ms)
         if found is None:
             return _why_no_takeover(primary, replica), ""
-        reason, remedy = _explain(primary, replica, found)
-        # While the primary is down, a replica that an operator can force comes first: its remedy has the way out.
-        at = 0 if primary.is_down and found in WITHOUT_DATA and holder_of_data(primary) is None else len(reasons)
-        reasons.insert(at, (f"The {_title(replica)} is not usable. {reason}", remedy))
-    return reasons[0] if reasons else ("", "")
+        judged.append((replica, found))
+    if primary.is_down:  # the way out is a replica with the data, or else one that an operator can force
+        holders = holders_of_data(primary)
+        judged.sort(key=lambda each: (each[0] not in holders, each[1] not in WITHOUT_DATA))
+    if not judged:
+        return "", ""
+    reason, remedy = _explain(primary, *judged[0])
+    return f"The {_title(judged[0][0])} is not usable. {reason}", remedy
 
 
 def _why_no_takeover(primary: Instance, candidate: Instance) -> str:
@@ -317,13 +321,8 @@ def _explain(primary: Instance, replica: Instance, found: Objection) -> tuple[st
     if found is Objection.REFUSES:
         return _first_refusal(replica), _refusal_remedy(replica)
     if found is Objection.PRIORITY:
-        return found, f"Set replica-priority above 0 on a replica.  If it is already: {see_there}"
-    if found in WITHOUT_DATA and primary.is_down and (holder := holder_of_data(primary)) is not None:
-        return (
-            found,
-            f"The {_title(holder)} has the data: set its replica-priority above 0, or send it REPLICAOF NO ONE.",
-        )
-    if found in WITHOUT_DATA and primary.is_down:
+        return found, f"Set replica-priority above 0 on that replica.  If it is already: {see_there}"
+    if found in (*WITHOUT_DATA, Objection.OUTDATED) and primary.is_down:
         start = "Start the primary, or a replica that is down."
         if replica.sync.needed and not (replica.sync.is_member or primary.sync.needed):
             start += "  If the primary has never had that directive, run CONFIG SET min-sync-replicas 0 on the replica."

@@ -115,6 +115,8 @@ class InstanceLink:
         self.answered_ms: int = now_ms  # time of the last reply to PING, even an error
         #: Whether the command connection has had a good reply to PING.
         self.has_answered = False
+        #: When the server has last closed such a connection.
+        self.closed_ms: int = 0
         #: Why there has been no good reply to PING since the last one; empty until an attempt has failed.
         self.failure = ""
         #: Why the connection of the last rehearsal has failed; empty if it has logged in.
@@ -292,6 +294,8 @@ class Instance:
         self.keys: int | None = None
         #: Whether it has restarted since it was last in step.
         self.has_restarted = False
+        #: Whether it has restarted from a log, after it was in step until the primary ended.
+        self.has_outlived_primary = False
         #: It has given up its offset, as when a Redis deletes its keys for a full sync.
         self.has_lost_stream = False
         #: Whether its link to the primary has been up since its start, so that its data has come from there.
@@ -379,8 +383,8 @@ class Instance:
         if primary is None or self.was_in_step or self.keys != 0:
             return False
         for each in primary.replicas.values():
-            may_have_keys = each.keys != 0 or not each.is_connected or each.is_down
-            if each is not self and may_have_keys and not each.lacks_data():
+            may_have_new_keys = (not each.is_connected or each.is_down) and not self.has_outlived_primary
+            if each is not self and (each.keys != 0 or may_have_new_keys) and not each.lacks_data():
                 return True
         # The primary's last INFO may be older than its last flush, so that counts only against a replica that has left.
         has_left = self.has_strayed or self.has_lost_stream or not (self.follows_primary() or self.has_restarted)

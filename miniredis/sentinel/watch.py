@@ -158,7 +158,9 @@ class _Commands:
         link = self.link
         if link.commands is not self.channel:
             return
-        if not link.has_answered:  # a working connection also ends by CLIENT KILL; the next attempt tells more
+        if link.has_answered:  # a working connection also ends by CLIENT KILL; the next attempt tells more
+            link.closed_ms = self.sentinel.ticked_ms
+        else:
             link.failure = cause
         link.commands = None
         link.is_open = link.has_answered = False
@@ -334,6 +336,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
                 instance.rebooted_ms = now_ms
             instance.offset = 0  # as a primary it reports none, and that of its last process no longer holds
             instance.has_restarted = True
+            instance.has_outlived_primary = information.has_log and _has_outlived_primary(instance)
             sentinel.event("notice", "+reboot", instance)
         instance.run_id = information.run_id
     if instance.kind == Role.PRIMARY:
@@ -357,6 +360,8 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     follows = watched.address.is_at(information.primary_host, information.primary_port)
     if instance is watched:
         _take_logged_writes(instance, information)
+        for replica in instance.replicas.values():
+            replica.has_outlived_primary = False
     is_copy, instance.keys = follows and information.has_synced is True, information.keys
     instance.has_lost_stream = information.has_lost_stream()
     instance.was_in_step = follows and information.was_in_step()
@@ -412,6 +417,14 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         if not primary.address.is_at(instance.primary_host, instance.primary_port):
             _replica_follows_another(sentinel, primary, instance, now_ms)
         failover.replica_reports(sentinel, primary, instance)
+
+
+def _has_outlived_primary(replica: Instance) -> bool:
+    """Whether the last process of a replica that has restarted was in step until the primary ended."""
+    primary = replica.primary
+    if primary is None or primary.link.has_answered or not (replica.was_in_step or replica.has_outlived_primary):
+        return False
+    return 0 < primary.link.closed_ms <= replica.link.closed_ms
 
 
 def _take_logged_writes(primary: Instance, information: Information) -> None:

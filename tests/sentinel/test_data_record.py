@@ -2082,3 +2082,38 @@ async def test_a_replica_that_has_missed_a_failover_must_have_the_writes_before_
         each.kill()
     await site.sleep(20)
     assert stale.is_primary == (missed == "PING")
+
+
+async def test_a_group_without_keys_fails_over_to_a_replica_that_has_restarted_after_the_primary_died(site):
+    primary, restarted = await start_pair(site, **LOG)
+    dead = await site.start_replica(primary, **LOG)
+    await primary.run("RPUSH jobs 1", "LPOP jobs", "WAIT 2 0")
+    await site.start_sentinel(primary)
+    for each in (dead, primary):
+        each.kill()
+    await restart(restarted)
+    await restarted.shows(20, role="master")
+
+
+@pytest.mark.parametrize("has_empty_sibling", [False, True])
+@pytest.mark.parametrize("priority", [0, 100])
+async def test_the_remedies_promote_a_replica_that_lost_its_primary_long_ago(site, priority, has_empty_sibling):
+    primary, emptied = await start_pair(site)
+    await primary.run("SET k v")
+    full = await site.start_replica(primary, replica_priority=priority)
+    sentinel = await site.start_sentinel(primary)
+    for each in (sentinel, primary, emptied):
+        each.kill()
+    if has_empty_sibling:
+        await emptied.boot(replicaof=f"{primary.host} 6379", replica_priority=1)
+    await site.sleep(30)
+    await sentinel.boot()
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    if priority == 0:
+        await site.until(lambda: b"Set replica-priority above 0" in sentinel.peek("INFO problems"))
+        await full.run("CONFIG SET replica-priority 100")
+    await site.until(lambda: b"send SENTINEL FAILOVER m" in sentinel.peek("INFO problems"))
+    problems = sentinel.peek("INFO problems")
+    assert b"REPLICAOF NO ONE" not in problems and b"too long ago" in problems and not full.is_primary
+    await sentinel.repeat("SENTINEL FAILOVER m")
+    await full.shows(20, role="master")
