@@ -9,6 +9,7 @@ from collections.abc import Callable
 from random import Random
 
 from miniredis.cluster.endpoints import preferred_endpoint
+from miniredis.cluster.first_write import FirstWrite
 from miniredis.cluster.ownership.held_slots import HeldSlots
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, parse_record, ranges_in, slots_of
 from miniredis.cluster.protocol.client_address import ClientAddress
@@ -93,6 +94,7 @@ class EngineEnvironment(Environment):
         self._last_write = LastWrite()
         #: The count of writes for which `_last_write` holds.
         self._writes = 0
+        self.first_write = FirstWrite(engine.delivery, engine.time, engine.log)
         #: The epoch in which this process has replaced its primary; 0 if it has not.
         self.promotion_epoch = 0
         #: With a bit for each slot: those of which clients read all keys here, those whose keys are leaving or arriving
@@ -304,7 +306,12 @@ class EngineEnvironment(Environment):
 
     def last_write(self) -> LastWrite:
         self.note_data_source()
+        if len(self._last_write.histories) > 1 and not self.engine.role.is_replica:
+            self.first_write.watch()
         return self._last_write
+
+    def has_uncounted_writes(self) -> bool:
+        return self.engine.role.replication is not None and self.engine.role.replication.has_uncounted_writes()
 
     def has_synced(self) -> bool:
         return self._was_synced or self.is_in_step()

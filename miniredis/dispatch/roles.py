@@ -105,6 +105,10 @@ class Replication:
         """Whether this server, in any role, has never had the replicated data.  No automatic failover chooses it."""
         raise NotImplementedError
 
+    def has_uncounted_writes(self) -> bool:
+        """Whether this server has had a write without a backlog, which its offset therefore does not show."""
+        return False
+
     def prepare_promotion(self) -> bool:
         """Whether `promote` would lose no write of min-sync-replicas; if not, work toward that while this is called."""
         raise NotImplementedError

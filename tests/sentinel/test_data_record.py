@@ -1,6 +1,7 @@
 """A failover chooses a server by its record of having had the data, whatever its role and its number of keys."""
 
 import shutil
+from unittest.mock import patch
 
 import pytest
 
@@ -2117,3 +2118,39 @@ async def test_the_remedies_promote_a_replica_that_lost_its_primary_long_ago(sit
     assert b"REPLICAOF NO ONE" not in problems and b"too long ago" in problems and not full.is_primary
     await sentinel.repeat("SENTINEL FAILOVER m")
     await full.shows(20, role="master")
+
+
+@pytest.mark.medium
+async def test_the_first_write_after_a_failover_is_known_as_soon_as_it_is_confirmed(site):
+    _, _, old, new, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=30)
+    await old.run("SET a v", "WAIT 2 0")
+    await cut_off(stale)
+    await swap_roles(new)
+    await old.shows(30, master_link_status="up")
+    await site.sleep(2)
+    await new.run("SET a confirmed", "WAIT 1 0")
+    for each in (new, old):
+        each.kill()
+    await old.boot()
+    await site.sleep(12)
+    assert not stale.is_primary and await old.run("DBSIZE") == 1
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
+@pytest.mark.parametrize("story", ["restart", "expired backlog"])
+async def test_a_planned_failover_to_a_redis_does_not_pass_uncounted_writes(site, story, has_written):
+    with patch("miniredis.cluster.protocol.sending.READS_POSITIONS", 0):  # as Redis and release 0.8
+        _, _, primary, replica = await site.start_cluster(
+            0, 0, 1, **LOG, repl_ping_replica_period=1000, repl_timeout=2000
+        )
+        await primary.run("SET a v", "WAIT 1 0")
+        await site.sleep(1)
+        await cut_off(replica)
+        await (restart(primary) if story == "restart" else primary.run("CONFIG SET repl-backlog-ttl 1"))
+        await site.sleep(3)
+        if has_written:
+            await primary.repeat("SET a confirmed")
+        await replica.run("CLUSTER FAILOVER")
+        await site.sleep(4)
+        assert replica.is_primary != has_written

@@ -109,6 +109,10 @@ class Environment:
         """Whether this node has min-sync-replicas."""
         return False
 
+    def has_uncounted_writes(self) -> bool:
+        """Whether the offset of this primary lacks writes.  A replica that has reached it may lack them too."""
+        return False
+
     def last_write(self) -> LastWrite:
         return LastWrite()
 

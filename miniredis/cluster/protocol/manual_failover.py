@@ -3,7 +3,8 @@
       replica: idle --requests it--> waiting for the primary's offset --> catching up --> may start an election
       primary: idle --is requested--> paused: clients' writes wait, and its pings contain the pause and its offset
 
-Both cancel it after a timeout.
+Both cancel it after a timeout.  A primary without a backlog does not count its writes.  After such a write, its pings
+contain the pause only once a replica has asked for its data.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ class ManualFailover:
             self.view.world.log("notice", "All primary replication stream processed, manual failover can start.")
 
     def _has_caught_up(self) -> bool:
-        """Without a link the offset may count another history.  A primary without a backlog does not count at all."""
+        """Without a link the offset may count another history."""
         world, position = self.view.world, self.view.myself.head().position
         if world.is_in_step():
             return world.offset() >= self.primary_offset

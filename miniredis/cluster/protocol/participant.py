@@ -120,7 +120,6 @@ class Participant(Heartbeats):
                 view.take_claims(node, epoch, slots)
             case StartFailover():
                 if self.manual.pause_primary(sender):
-                    self.positions.tell(sender)
                     # The ping contains the pause and our offset.
                     self.ping(sender)
             case Position():
@@ -138,7 +137,7 @@ class Participant(Heartbeats):
         view.update_state()
         if self.myself.is_replica and self.myself.primary is not None:
             self.world.keep_following(self.myself.primary)
-        self.positions.tick()
+        self.positions.announce_change()
         self.manual.step()
         self._seek_election()
         if self.desertion.is_suspected():

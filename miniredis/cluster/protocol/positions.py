@@ -25,8 +25,8 @@ class Positions:
         #: What this primary has last told all nodes.
         self._announced: tuple[DataSource, tuple[bytes, ...]] = (DataSource(), ())
 
-    def tick(self) -> None:
-        """Announce a change without waiting for pings, since this primary may die before them."""
+    def announce_change(self) -> None:
+        """This does not wait for pings, since this primary may die before them."""
         world = self._view.world
         present = (world.data_source(), world.last_write().histories) if self._view.myself.is_primary else None
         if present is not None and present != self._announced:
@@ -42,10 +42,6 @@ class Positions:
             link.has_position = True
             self._sender.send(link, self._own())
         self.repeat_to(node)
-
-    def tell(self, node: ClusterNode) -> None:
-        if node.reads_positions:
-            self._sender.send_to(node, self._own())
 
     def repeat_to(self, node: ClusterNode) -> None:
         """Tell a replica the last position of its primary, if that primary is silent."""

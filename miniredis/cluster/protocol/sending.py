@@ -94,7 +94,7 @@ class Sender:
             myself.hostname, myself.human_name, myself.shard_id,
             myself.primary.id if myself.primary is not None else b"",
             view.current_epoch, head.config_epoch, world.offset(), head.ranges, view.is_up,
-            myself.is_primary and self.manual.is_on() and not world.is_moving_keys(),
+            myself.is_primary and self.manual.is_on() and not (world.is_moving_keys() or world.has_uncounted_writes()),
             client=world.settings.client, zone=world.settings.zone, secret=view.internal_secret,
         )  # fmt: skip
 
