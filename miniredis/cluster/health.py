@@ -74,7 +74,7 @@ VOTE_MISSING: Final = ProblemKind("cluster_vote_missing", "INFO problems on that
 OBSTACLES: Final = {
     Obstacle.DATA_AGE: "The data of this replica is older than cluster-replica-validity-factor allows.",
     Obstacle.NO_KEYS: "This replica has no keys since its start, and waits for another one that may have keys.",
-    Obstacle.OUTDATED: "This replica has missed a failover, and lacks writes.",
+    Obstacle.OUTDATED: "This replica has missed a failover, and may lack writes.",
     Obstacle.WAITING_DELAY: "This replica lets its siblings stand first.",
     Obstacle.WAITING_MEMBERS: "Too many members of its min-sync-replicas group are missing.",
 }
@@ -292,7 +292,7 @@ class ClusterHealth:
             remedy = f"Start the missing nodes, or send CLUSTER FAILOVER FORCE {place}."
         elif not remedy and self.election.obstacle == Obstacle.OUTDATED:
             remedy = "Start the primary or another of its replicas.  If all are gone for good, CLUSTER FAILOVER FORCE "
-            remedy += "here gives those writes up."
+            remedy += "here gives any such writes up."
         cause = f"The primary of this node has failed, and no replica has taken over. {detail}"
         yield Finding(NO_TAKEOVER, "", cause, self._rivalry(primary) + (remedy or NO_TAKEOVER.remedy))
 

@@ -22,6 +22,7 @@ class Objection(StrEnum):
     UNKNOWN = "It has not answered INFO lately"
     PRIORITY = "It has priority 0, by replica-priority or because its replication has stopped"
     OUTDATED = "It has lost its primary too long ago"
+    LOADING = "It is loading its data"
     NO_DATA = "It has never had the data, or has other data now"
     NO_KEYS = "It has no keys and has not been in step, while another server may have keys"
     LOST_WRITES = "It has come back with an older snapshot or log, and lacks writes that the primary has stored"
@@ -44,6 +45,8 @@ def objection(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: 
         return Objection.UNKNOWN
     if replica.priority == 0:
         return Objection.PRIORITY
+    if replica.is_loading and not _has_data(replica):
+        return Objection.LOADING
     if replica.lacks_data():
         return Objection.NO_DATA
     if replica.primary_link_down_ms > _longest_link_down_ms(primary, now_ms):
@@ -62,11 +65,24 @@ def _longest_link_down_ms(primary: Instance, now_ms: int) -> int:
     return longest_down_ms
 
 
-def holders_of_data(primary: Instance) -> list[Instance]:
-    """The replicas that answer and have the data, whatever else speaks against their promotion."""
-    answering = [each for each in primary.replicas.values() if each.is_connected and each.info_ms and not each.is_down]
-    holders = [each for each in answering if not (each.lacks_data() or each.may_lack_keys() or each.has_lost_writes())]
-    return [each for each in holders if not each.is_alias_of(primary)]
+def _has_data(replica: Instance) -> bool:
+    return not (replica.lacks_data() or replica.may_lack_keys() or replica.has_lost_writes())
+
+
+def holders_of_data(sentinel: Sentinel, primary: Instance, now_ms: int) -> list[Instance]:
+    """The replicas that run and may have the data, whatever else speaks against their promotion.
+
+    One that is loading, or answers with errors, does not show what it has.
+    """
+
+    def may_hold(replica: Instance) -> bool:
+        link = replica.link
+        if link.answered_ms > link.available_ms:
+            return now_ms - link.answered_ms <= sentinel.timing["ping-period"] * 5
+        is_hidden = replica.is_loading or not replica.info_ms
+        return link.has_answered and not replica.is_down and (is_hidden or _has_data(replica))
+
+    return [each for each in primary.replicas.values() if may_hold(each) and not each.is_alias_of(primary)]
 
 
 def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_forced: bool = False) -> Instance | None:
@@ -87,7 +103,7 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     if good:
         best = min(good, key=_rank)
         good += [each for each in set_back if each.reached and best.likely_offset() < each.offset]
-    elif is_forced and primary.is_down and (holders := holders_of_data(primary)):
+    elif is_forced and primary.is_down and (holders := holders_of_data(sentinel, primary, now_ms)):
         good = [each for each in holders if judged[each] is Objection.OUTDATED]
     elif is_forced and primary.is_down:
         good = set_back or [each for each, found in judged.items() if found in WITHOUT_DATA]

@@ -278,7 +278,7 @@ def _why_no_successor(sentinel: Sentinel, primary: Instance, now_ms: int) -> tup
             return _why_no_takeover(primary, replica), ""
         judged.append((replica, found))
     if primary.is_down:  # the way out is a replica with the data, or else one that an operator can force
-        holders = holders_of_data(primary)
+        holders = holders_of_data(sentinel, primary, now_ms)
         judged.sort(key=lambda each: (each[0] not in holders, each[1] not in WITHOUT_DATA))
     if not judged:
         return "", ""
@@ -320,10 +320,12 @@ def _explain(primary: Instance, replica: Instance, found: Objection) -> tuple[st
         return found, _alias_remedy(primary)
     if found is Objection.REFUSES:
         return _first_refusal(replica), _refusal_remedy(replica)
+    if found is Objection.LOADING:
+        return found, "Wait until it has finished."
     if found is Objection.PRIORITY:
         return found, f"Set replica-priority above 0 on that replica.  If it is already: {see_there}"
     if found in (*WITHOUT_DATA, Objection.OUTDATED) and primary.is_down:
-        start = "Start the primary, or a replica that is down."
+        start = "Start the primary, or a replica that does not answer; INFO problems here names each, with the cause."
         if replica.sync.needed and not (replica.sync.is_member or primary.sync.needed):
             start += "  If the primary has never had that directive, run CONFIG SET min-sync-replicas 0 on the replica."
         return found, f"{start}  If their data is gone for good, send SENTINEL FAILOVER {primary.name}."

@@ -30,7 +30,7 @@ class Information:
         self.second_offset = self.own_offset = 0
         #: The writes since its last snapshot, the number of its snapshots, and whether it has an append-only file.
         self.changes = self.saves = 0
-        self.has_log = False
+        self.has_log = self.is_loading = False
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
@@ -109,6 +109,8 @@ def read_information(text: bytes) -> Information:
             found.saves = _number(value)
         elif name == b"aof_enabled":
             found.has_log = value == b"1"
+        elif name == b"loading":
+            found.is_loading = value == b"1"
         elif name == b"replica_announced":
             found.is_announced = value != b"0"
         elif name == b"replica_has_data":

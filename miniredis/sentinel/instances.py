@@ -292,6 +292,7 @@ class Instance:
         self.holders: set[str] = set()
         #: The number of its keys; None before the first INFO.
         self.keys: int | None = None
+        self.is_loading = False
         #: Whether it has restarted since it was last in step.
         self.has_restarted = False
         #: Whether it has restarted from a log, after it was in step until the primary ended.
@@ -384,7 +385,8 @@ class Instance:
             return False
         for each in primary.replicas.values():
             may_have_new_keys = (not each.is_connected or each.is_down) and not self.has_outlived_primary
-            if each is not self and (each.keys != 0 or may_have_new_keys) and not each.lacks_data():
+            may_have_keys = each.is_loading or ((each.keys != 0 or may_have_new_keys) and not each.lacks_data())
+            if each is not self and may_have_keys:
                 return True
         # The primary's last INFO may be older than its last flush, so that counts only against a replica that has left.
         has_left = self.has_strayed or self.has_lost_stream or not (self.follows_primary() or self.has_restarted)

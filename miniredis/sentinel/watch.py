@@ -363,7 +363,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         for replica in instance.replicas.values():
             replica.has_outlived_primary = False
     is_copy, instance.keys = follows and information.has_synced is True, information.keys
-    instance.has_lost_stream = information.has_lost_stream()
+    instance.has_lost_stream, instance.is_loading = information.has_lost_stream(), information.is_loading
     instance.was_in_step = follows and information.was_in_step()
     instance.has_restarted &= not instance.was_in_step
     instance.offsets = information.offsets()

@@ -1,5 +1,6 @@
 """A failover chooses a server by its record of having had the data, whatever its role and its number of keys."""
 
+import re
 import shutil
 from unittest.mock import patch
 
@@ -2154,3 +2155,43 @@ async def test_a_planned_failover_to_a_redis_does_not_pass_uncounted_writes(site
         await replica.run("CLUSTER FAILOVER")
         await site.sleep(4)
         assert replica.is_primary != has_written
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("sibling", ["dead", "restarted"])
+async def test_a_replica_that_has_missed_a_failover_to_a_redis_does_not_stand(site, sibling):
+    with patch("miniredis.cluster.protocol.sending.READS_POSITIONS", 0):  # as Redis and release 0.8
+        _, _, old, new, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=30)
+        await old.run("SET a v", "WAIT 2 0")
+        await cut_off(stale)
+        await swap_roles(new)
+        await new.repeat("SET a confirmed")
+        for each in (new, old):
+            each.kill()
+        if sibling == "restarted":
+            await old.boot()
+        await site.sleep(20)
+        assert not stale.is_primary and b"may lack writes" in stale.peek("INFO problems")
+
+
+@pytest.mark.parametrize(("obstacle", "mend"), [("NOAUTH", "requirepass"), ("loading", "key-load-delay")])
+async def test_no_order_promotes_an_empty_replica_while_another_runs_and_hides_its_data(site, obstacle, mend):
+    primary, emptied = await start_pair(site, replica_priority=1)
+    await primary.run("MSET " + " ".join(f"k{number} v" for number in range(300)))
+    full = await site.start_replica(primary)
+    sentinel = await site.start_sentinel(primary)
+    await full.run("SAVE")
+    for each in (primary, emptied, full):
+        each.kill()
+    await emptied.boot(replicaof=f"{primary.host} 6379")
+    full.settings |= {"replicaof": f"{primary.host} 6379", mend: "1000000"}
+    full.start()
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    await site.sleep(2)
+    problems = sentinel.peek("INFO problems").decode()
+    assert re.search(f"sentinel_failover_failed.*{full.host}.*{obstacle}", problems)
+    assert "SENTINEL FAILOVER" not in problems
+    assert "NOGOODSLAVE" in str(await sentinel.reply("SENTINEL FAILOVER m"))
+    full.kill()
+    await full.boot(**{mend: None})
+    await full.shows(30, role="master")

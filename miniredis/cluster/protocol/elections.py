@@ -15,8 +15,8 @@ exchange their positions (positions.py).  A replica is *outdated* if another nod
 replication ID and a higher config epoch.  Less proves nothing: the ID also changes at a restart, the epoch when slots
 are imported, and the origin when a primary has lost its files.  An outdated replica does not stand, unless it has the
 last write of the primary or the validity factor is 0; then it stands after its siblings.  Redis and release 0.8 tell no
-position, and neither do their files.  A replica that has not synced with the failed primary leaves such a sibling the
-time of one election.
+position.  A replica that has never synced with such a primary of a higher epoch cannot know what it lacks, and does not
+stand either.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class Obstacle(StrEnum):
     DATA_AGE = "data age"
     NO_DATA = "this replica has never had the data of its primary"
     NO_KEYS = "this replica has started without keys, and another one may have some"
-    OUTDATED = "this replica has missed a failover and lacks writes"
+    OUTDATED = "this replica has missed a failover and may lack writes"
     UNFIT = "the data of this replica must not become that of a primary"
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
@@ -206,11 +206,9 @@ class Election:
         if not is_manual and world.is_empty_since_start() and self._leaves_it_to_siblings(now_ms, timeout_ms):
             return self._blocked_by(Obstacle.NO_KEYS)
         # The winner in a synchronous group fetches the writes that it lacks.
-        if settings.validity_factor and not is_manual and not world.is_synchronous():
-            if self._lacks_writes(primary):
-                return self._blocked_by(Obstacle.OUTDATED)
-            if self._may_be_outdated() and now_ms - primary.fail_ms <= timeout_ms:
-                return self._blocked_by(Obstacle.WAITING_DELAY)
+        is_checked = settings.validity_factor and not is_manual and not world.is_synchronous()
+        if is_checked and self._may_lack_writes(primary):
+            return self._blocked_by(Obstacle.OUTDATED)
         if is_new:
             self._begin(now_ms, is_manual)
             return Action.ANNOUNCE
@@ -276,17 +274,14 @@ class Election:
         # Redis and release 0.8 also wait for outdated siblings, so we must count those if another one goes first.
         return 0 if all(map(self._is_outdated, ahead)) else len(ahead)
 
-    def _lacks_writes(self, primary: ClusterNode) -> bool:
+    def _may_lack_writes(self, primary: ClusterNode) -> bool:
         """Whether we have missed a failover, unless the new primary has said that we have its last write."""
-        own, last = self.view.world.data_source(), primary.position
-        if last is None or not last.source.replaces(own):
-            return len(later_siblings(self.view, self.view.myself)) > 0
-        return last.outdates(own, self.view.world.offset())
-
-    def _may_be_outdated(self) -> bool:
-        own = self.view.world.data_source()
-        sources = [_source_of(self.view, each) for each in self._siblings() if not each.flags & NOFAILOVER]
-        return not self.view.world.has_synced() and any(not each.history or each.replaces(own) for each in sources)
+        world, last = self.view.world, primary.position
+        own = world.data_source()
+        if last is not None and last.source.replaces(own):
+            return last.outdates(own, world.offset())
+        is_untold = last is None and primary.config_epoch > own.epoch and not world.has_synced()
+        return is_untold or len(later_siblings(self.view, self.view.myself)) > 0
 
     def _is_outdated(self, node: ClusterNode) -> bool:
         later = [each for each in later_siblings(self.view, node) if not each.flags & NOFAILOVER]

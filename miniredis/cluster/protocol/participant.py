@@ -197,6 +197,7 @@ class Participant(Heartbeats):
         self.view.update_state()
         self.save_now()
         self.announce_to(self.view.peers())
+        self.positions.announce_change()
         self.manual.reset()
         self.election.restart()
         return ""

@@ -202,15 +202,15 @@ def test_only_another_history_with_a_higher_epoch_counts_before_the_offset():
 
 
 def test_with_a_validity_factor_a_replica_that_has_missed_a_failover_leaves_it_to_its_sibling():
-    for source, has_synced, since_ms, obstacle in [
-        (DataSource(b"o", b"new", 8), False, 9 * TIMEOUT, Obstacle.OUTDATED),
+    for source, has_synced, epoch, obstacle in [
+        (DataSource(b"o", b"new", 8), False, 0, Obstacle.OUTDATED),
         (DataSource(b"emptied", b"new", 8), False, 0, Obstacle.NONE),
-        (None, False, 2 * TIMEOUT, Obstacle.WAITING_DELAY),
-        (None, False, 2 * TIMEOUT + 1, Obstacle.NONE),
-        (None, True, 0, Obstacle.NONE),
+        (None, False, 1, Obstacle.OUTDATED),
+        (None, False, 0, Obstacle.NONE),
+        (None, True, 1, Obstacle.NONE),
         (DataSource(b"o", b"f", 0), False, 0, Obstacle.NONE),
     ]:
-        scene = Scene("candidate", has_synced=lambda each=has_synced: each, failed__fail_ms=NOW - since_ms)
+        scene = Scene("candidate", has_synced=lambda each=has_synced: each, failed__config_epoch=epoch)
         scene.sibling.position = source and Position(None, b"s", source, False)
         election = Election(scene)
         assert (election.step(False) == Action.ANNOUNCE, election.obstacle) == (not obstacle, obstacle), source
