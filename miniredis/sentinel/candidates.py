@@ -25,7 +25,7 @@ class Objection(StrEnum):
     LOADING = "It is loading its data"
     NO_DATA = "It has never had the data, or has other data now"
     NO_KEYS = "It has no keys and has not been in step, while another server may have keys"
-    LOST_WRITES = "It has come back with an older snapshot or log, and lacks writes that the primary has stored"
+    LOST_WRITES = "It lacks stored writes of the primary, after a missed failover or from an older snapshot or log"
 
 
 #: Such a replica would delete data that the other servers have.

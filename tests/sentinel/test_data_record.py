@@ -2195,3 +2195,19 @@ async def test_no_order_promotes_an_empty_replica_while_another_runs_and_hides_i
     full.kill()
     await full.boot(**{mend: None})
     await full.shows(30, role="master")
+
+
+@pytest.mark.medium
+async def test_a_replica_that_has_missed_a_failover_does_not_undo_a_flush(site):
+    _, _, old, new, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=30)
+    await old.run("SET a v", "WAIT 2 0")
+    await cut_off(stale)
+    await swap_roles(new)
+    old.kill()
+    await new.shows(connected_slaves="0")
+    await new.repeat("FLUSHALL")
+    await new.repeat("SET a confirmed")
+    await site.sleep(0.3)
+    new.kill()
+    await site.sleep(20)
+    assert not stale.is_primary

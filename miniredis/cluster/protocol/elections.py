@@ -13,10 +13,10 @@ replication/synchronous/group.py explains.
 Replicas rank by their offsets, as in Redis.  But an offset from before a failover counts another history, so nodes
 exchange their positions (positions.py).  A replica is *outdated* if another node has the same origin, a different
 replication ID and a higher config epoch.  Less proves nothing: the ID also changes at a restart, the epoch when slots
-are imported, and the origin when a primary has lost its files.  An outdated replica does not stand, unless it has the
-last write of the primary or the validity factor is 0; then it stands after its siblings.  Redis and release 0.8 tell no
-position.  A replica that has never synced with such a primary of a higher epoch cannot know what it lacks, and does not
-stand either.
+are imported, and the origin when a primary has lost its files.  An outdated replica stands only if its primary has said
+that this replica has the last write.  So does one that has never synced with a primary of a higher epoch: that may be a
+Redis or a release 0.8, which tell no position.  With a validity factor of 0 they stand anyway, an outdated one after
+its siblings.
 """
 
 from __future__ import annotations
@@ -278,10 +278,10 @@ class Election:
         """Whether we have missed a failover, unless the new primary has said that we have its last write."""
         world, last = self.view.world, primary.position
         own = world.data_source()
-        if last is not None and last.source.replaces(own):
-            return last.outdates(own, world.offset())
-        is_untold = last is None and primary.config_epoch > own.epoch and not world.has_synced()
-        return is_untold or len(later_siblings(self.view, self.view.myself)) > 0
+        if last is not None and last.source.epoch > own.epoch and not last.outdates(own, world.offset()):
+            return False
+        is_unsynced = primary.config_epoch > own.epoch and not world.has_synced()
+        return is_unsynced or any(_source_of(self.view, each).replaces(own) for each in (primary, *primary.replicas))
 
     def _is_outdated(self, node: ClusterNode) -> bool:
         later = [each for each in later_siblings(self.view, node) if not each.flags & NOFAILOVER]

@@ -165,8 +165,8 @@ class Position:
     last_write: LastWrite = LastWrite()
 
     def outdates(self, other: DataSource, offset: int) -> bool:
-        """Whether the other data has missed a failover, and lacks a write."""
-        return self.source.replaces(other) and not self.last_write.is_within(other.history, offset)
+        """Whether the other data is of an earlier epoch, and lacks a write."""
+        return self.source.epoch > other.epoch and not self.last_write.is_within(other.history, offset)
 
 
 Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover | Position

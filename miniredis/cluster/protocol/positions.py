@@ -56,7 +56,7 @@ class Positions:
             node.position = position
         elif primary is not None and position.node_id == primary.id:
             own, offset, known = self._view.world.data_source(), self._view.world.offset(), primary.position
-            if position.source.replaces(own) and not (known and known.outdates(own, offset)):
+            if position.source.epoch > own.epoch and not (known and known.outdates(own, offset)):
                 primary.position = position
 
     def _own(self) -> Position:
