@@ -53,6 +53,7 @@ WITH_DATA: Final = (
     "a replica whose INFO shows replica_has_data:1, if possible one with keys, or else to a node whose INFO problems "
     "says that it has data of the failed primary"
 )
+EMPTY_PRIMARY: Final = "A primary that starts without its data would empty its replicas, so replace such a one instead."
 KEPT_REMEDY: Final = (
     "Save those that you need with MIGRATE, as the log describes.  Delete the others with CLUSTER FLUSHSLOT for each "
     "slot.  To make this node a replica, run FLUSHALL on it if it owns no slots, and then CLUSTER REPLICATE."
@@ -291,10 +292,11 @@ class ClusterHealth:
         if not remedy and better is not None:
             remedy = f"Start the missing nodes, or send CLUSTER FAILOVER FORCE {place}."
         elif not remedy and self.election.obstacle == Obstacle.OUTDATED:
-            remedy = "Start the primary or another of its replicas.  If all are gone for good, CLUSTER FAILOVER FORCE "
-            remedy += "here gives any such writes up."
+            remedy = "If the primary or another of its replicas still has the data, start that.  Otherwise send "
+            remedy += "CLUSTER FAILOVER FORCE here, which gives any such writes up."
         cause = f"The primary of this node has failed, and no replica has taken over. {detail}"
-        yield Finding(NO_TAKEOVER, "", cause, self._rivalry(primary) + (remedy or NO_TAKEOVER.remedy))
+        caution = "" if self.world.lacks_data() or self.world.is_synchronous() else f"{EMPTY_PRIMARY}  "
+        yield Finding(NO_TAKEOVER, "", cause, self._rivalry(primary) + caution + (remedy or NO_TAKEOVER.remedy))
 
     def could_a_failover_happen(self) -> Iterator[Finding]:
         """A shard without replicas is the operator's choice."""
@@ -342,7 +344,8 @@ def _if_gone(node: ClusterNode) -> str:
     forget = "send CLUSTER FORGET with its ID to each other node"
     if node.slots and node.working_replicas():
         check = "If INFO problems there names a node with later writes, choose that one"
-        return f"If it is gone for good, send CLUSTER FAILOVER TAKEOVER to {WITH_DATA}.  {check}.  Then {forget}."
+        gone = "If it is gone for good, or has lost its data and would so empty its replicas"
+        return f"{gone}, send CLUSTER FAILOVER TAKEOVER to {WITH_DATA}.  {check}.  Then {forget}."
     if node.slots:
         give = "run redis-cli --cluster fix, or CLUSTER ADDSLOTSRANGE if no node has keys of its slots"
         return f"If it is gone for good, {forget}, then {give}."

@@ -156,6 +156,7 @@ def _link_remedy(instance: Instance, cause: str) -> str:
         return f"If it has restarted with a new ID, or is gone for good, {_reset(instance.primary or instance)}"
     start = "Start that server, or check the network."
     if instance.primary is None:
+        start += "  Without its data it would empty its replicas: then replace it first." * bool(instance.replicas)
         return f"{start}  If the address is wrong, correct it with SENTINEL REMOVE {name} and SENTINEL MONITOR."
     if _link_failure(instance.primary):
         return start
@@ -326,6 +327,8 @@ def _explain(primary: Instance, replica: Instance, found: Objection) -> tuple[st
         return found, f"Set replica-priority above 0 on that replica.  If it is already: {see_there}"
     if found in (*WITHOUT_DATA, Objection.OUTDATED) and primary.is_down:
         start = "Start the primary, or a replica that does not answer; INFO problems here names each, with the cause."
+        if found is Objection.OUTDATED:
+            start = "Start the primary only if it still has its data, since it would otherwise empty this replica."
         if replica.sync.needed and not (replica.sync.is_member or primary.sync.needed):
             start += "  If the primary has never had that directive, run CONFIG SET min-sync-replicas 0 on the replica."
         return found, f"{start}  If their data is gone for good, send SENTINEL FAILOVER {primary.name}."

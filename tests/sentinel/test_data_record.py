@@ -2211,3 +2211,41 @@ async def test_a_replica_that_has_missed_a_failover_does_not_undo_a_flush(site):
     new.kill()
     await site.sleep(20)
     assert not stale.is_primary
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("end", ["stop", "crash", "rewrite and crash"])
+async def test_the_offset_after_a_restart_shows_the_writes_without_a_backlog(site, end):
+    primary, replica = await start_pair(site, **LOG, repl_backlog_ttl=1)
+    await primary.run("SET a v", "WAIT 1 0")
+    await cut_off(replica)
+    await primary.shows(30, repl_backlog_active="0")
+    offset = int(primary.figure("master_repl_offset"))
+    await primary.run("SET a confirmed")
+    if end == "stop":
+        await primary.stop()
+        await primary.boot()
+    else:
+        await restart(primary, "BGREWRITEAOF" if "rewrite" in end else "PING")
+    await site.start_replica(primary)
+    assert primary.engine.role.replication.history.backlog.start > offset
+
+
+@pytest.mark.medium
+async def test_a_replica_does_not_stand_on_an_old_word_of_its_primary_that_no_voter_repeats(site):
+    *others, old, new, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=30)
+    await old.run("SET a v", "WAIT 2 0")
+    await cut_off(stale)
+    await swap_roles(new)
+    await site.sleep(1)
+    with site.cut(stale, *others, old, new):
+        await site.sleep(3)
+        await new.repeat("SET a confirmed")
+        for each in (old, new):
+            each.kill()
+        for each in others:
+            await restart(each)
+    await site.sleep(20)
+    assert not stale.is_primary
+    (stuck,) = [each for each in stale.peek("INFO problems").splitlines() if b"cluster_failover_stuck" in each]
+    assert b"without its data would empty" in stuck

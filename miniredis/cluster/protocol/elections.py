@@ -13,10 +13,10 @@ replication/synchronous/group.py explains.
 Replicas rank by their offsets, as in Redis.  But an offset from before a failover counts another history, so nodes
 exchange their positions (positions.py).  A replica is *outdated* if another node has the same origin, a different
 replication ID and a higher config epoch.  Less proves nothing: the ID also changes at a restart, the epoch when slots
-are imported, and the origin when a primary has lost its files.  An outdated replica stands only if its primary has said
-that this replica has the last write.  So does one that has never synced with a primary of a higher epoch: that may be a
-Redis or a release 0.8, which tell no position.  With a validity factor of 0 they stand anyway, an outdated one after
-its siblings.
+are imported, and the origin when a primary has lost its files.  An outdated replica stands only if most voters have
+heard from its primary that this replica has the last write.  So does one that has never synced with a primary of a
+higher epoch: that may be a Redis or a release 0.8, which tell no position.  With a validity factor of 0 they stand
+anyway, an outdated one after its siblings.
 """
 
 from __future__ import annotations
@@ -275,13 +275,22 @@ class Election:
         return 0 if all(map(self._is_outdated, ahead)) else len(ahead)
 
     def _may_lack_writes(self, primary: ClusterNode) -> bool:
-        """Whether we have missed a failover, unless the new primary has said that we have its last write."""
-        world, last = self.view.world, primary.position
-        own = world.data_source()
-        if last is not None and last.source.epoch > own.epoch and not last.outdates(own, world.offset()):
+        """Whether we have missed a failover, unless most voters repeat that we have the last write of the new primary.
+
+        Its own word may be old.  But it takes writes only while it reaches most primaries, so a voter has the news.
+        """
+        view, own = self.view, self.view.world.data_source()
+        repeated = {each: each.repeated for each in (*view.primaries(), *primary.replicas)}
+        words = {each: word for each, word in repeated.items() if word is not None and word.node_id == primary.id}
+        words |= {} if primary.position is None else {primary: primary.position}
+        is_unsynced = primary.config_epoch > own.epoch and not view.world.has_synced()
+        is_outdated = any(word.source.replaces(own) for word in words.values()) or later_siblings(view, view.myself)
+        if not (is_unsynced or is_outdated):
             return False
-        is_unsynced = primary.config_epoch > own.epoch and not world.has_synced()
-        return is_unsynced or any(_source_of(self.view, each).replaces(own) for each in (primary, *primary.replicas))
+        later = {each: word for each, word in words.items() if word.source.epoch > own.epoch}
+        if not all(word.last_write.is_within(own.history, view.world.offset()) for word in later.values()):
+            return True
+        return sum(each.is_primary and each is not primary for each in later) < view.quorum()
 
     def _is_outdated(self, node: ClusterNode) -> bool:
         later = [each for each in later_siblings(self.view, node) if not each.flags & NOFAILOVER]

@@ -66,7 +66,7 @@ class Heartbeats(Sender):
 
     def _drop_link(self, node: ClusterNode) -> None:
         """A sibling may come back with other data.  The last position of a primary tells what its replicas lack."""
-        node.link = None
+        node.link = node.repeated = None
         if not node.is_primary and node is not self.myself.primary:
             node.position = None
 

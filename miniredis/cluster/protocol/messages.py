@@ -164,9 +164,5 @@ class Position:
     may_stand: bool  # nothing is known that keeps it from an election
     last_write: LastWrite = LastWrite()
 
-    def outdates(self, other: DataSource, offset: int) -> bool:
-        """Whether the other data is of an earlier epoch, and lacks a write."""
-        return self.source.epoch > other.epoch and not self.last_write.is_within(other.history, offset)
-
 
 Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover | Position

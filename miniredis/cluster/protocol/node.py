@@ -77,6 +77,7 @@ class ClusterNode:
         "port",
         "primary",
         "reads_lines_only",
+        "repeated",
         "replicas",
         "shard_id",
         "slots",
@@ -121,6 +122,8 @@ class ClusterNode:
         self.offset = 0
         self.reads_positions = False
         self.position: Position | None = None  # of a primary, or of a sibling that we have a link to
+        #: The position of a silent primary that this node has last repeated, since we have had a link to this node.
+        self.repeated: Position | None = None
         #: The primaries that reported it as failing, and when.
         self.failure_reports: dict[bytes, int] = {}
         self.link: Link | None = None  # the link that we opened

@@ -122,8 +122,10 @@ class Participant(Heartbeats):
                 if self.manual.pause_primary(sender):
                     # The ping contains the pause and our offset.
                     self.ping(sender)
+            case Position(node_id=sender.id):
+                sender.position = message
             case Position():
-                self.positions.receive(sender, message)
+                sender.repeated = message
 
     # -- time
 

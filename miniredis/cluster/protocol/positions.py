@@ -3,8 +3,8 @@
 - The nodes of a shard answer each ping of one of its replicas with their position.
 - A primary also tells all other nodes: on each new link, and at once when its position changes.  That happens at a new
   replication ID or epoch, and at the first write afterwards.
-- Any node repeats the last position of a silent primary to the replicas of that primary.  A replica that was cut off
-  during a failover may have nobody else to ask.
+- Any node repeats the last position of a silent primary to the replicas of that primary.  The last word that a replica
+  has got from that primary itself may be old.
 """
 
 from __future__ import annotations
@@ -48,16 +48,6 @@ class Positions:
         primary = node.primary
         if node.reads_positions and primary is not None and primary.flags & (PFAIL | FAIL) and primary.position:
             self._sender.send_to(node, replace(primary.position, header=self._sender.header()))
-
-    def receive(self, node: ClusterNode, position: Position) -> None:
-        """A repeated position may be older than the one that we have, so it never takes back the news of a write."""
-        primary = self._view.myself.primary
-        if position.node_id == node.id:
-            node.position = position
-        elif primary is not None and position.node_id == primary.id:
-            own, offset, known = self._view.world.data_source(), self._view.world.offset(), primary.position
-            if position.source.epoch > own.epoch and not (known and known.outdates(own, offset)):
-                primary.position = position
 
     def _own(self) -> Position:
         world, header = self._view.world, self._sender.header()

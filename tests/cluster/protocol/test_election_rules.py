@@ -9,7 +9,6 @@ from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Vot
 from miniredis.cluster.protocol.failures import FailureDetector
 from miniredis.cluster.protocol.messages import DataSource, LastWrite, Position
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, PRIMARY, REPLICA, ClusterNode
-from miniredis.cluster.protocol.positions import Positions
 from miniredis.cluster.protocol.ranges import ranges_of
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.dispatch.roles import NAMED_LATER
@@ -43,7 +42,7 @@ class Scene:
         self.refusal, self.promotion_refusal = "", lambda: self.refusal
         self.lacks_data = self.is_synchronous = self.is_empty_since_start = lambda: False
         self.data_source = lambda: DataSource(b"o", b"f", 0)
-        self.has_synced = lambda: True
+        self.has_synced, self.primaries = lambda: True, lambda: self.owners[:3]
         self.random = Stub(randrange=lambda end: 0)
         for path, value in changes.items():
             owner, _, attribute = path.rpartition("__")
@@ -219,27 +218,25 @@ def test_with_a_validity_factor_a_replica_that_has_missed_a_failover_leaves_it_t
         assert Election(scene).step(False) == Action.ANNOUNCE
 
 
-def test_any_node_can_tell_of_a_write_that_the_candidate_has_not_heard_of():
+def test_a_replica_that_has_missed_a_failover_needs_the_word_of_most_voters():
     source = DataSource(b"o", b"new", 8)
     idle, written = (Position(None, b"f", source, True, LastWrite(each, 50)) for each in [(b"f", b"new"), (b"new",)])
-    for known, repeated, obstacle in [
-        (idle, [], Obstacle.NONE),
-        (None, [idle], Obstacle.NONE),
-        (replace(idle, last_write=LastWrite((b"f", b"new"), 65)), [], Obstacle.OUTDATED),
-        (replace(idle, last_write=LastWrite((b"f", b"new"), 64)), [], Obstacle.NONE),
-        (replace(idle, last_write=LastWrite((b"first", b"f", b"new"), 65)), [], Obstacle.NONE),
-        (idle, [written], Obstacle.OUTDATED),
-        (None, [written, idle], Obstacle.OUTDATED),
-        (idle, [replace(written, node_id=b"v")], Obstacle.NONE),
-        (idle, [replace(written, source=DataSource(b"o", b"older", 0))], Obstacle.NONE),
+    for own_word, sibling, voter, may_stand in [
+        (idle, None, idle, True),
+        (None, None, idle, True),
+        (idle, idle, None, False),
+        (idle, None, written, False),
+        (idle, written, idle, False),
+        (written, None, idle, False),
+        (idle, None, replace(idle, node_id=b"o"), False),
+        (idle, None, replace(idle, source=DataSource(b"o", b"f", 0)), False),
+        (idle, None, replace(idle, last_write=LastWrite((b"f", b"new"), 65)), False),
+        (idle, None, replace(idle, last_write=LastWrite((b"f", b"new"), 64)), True),
+        (idle, None, replace(idle, last_write=LastWrite((b"first", b"f", b"new"), 65)), True),
     ]:
-        scene = Scene("candidate", failed__position=known)
-        scene.sibling.position = Position(None, b"s", source, False)
-        election = Election(scene)
-        for each in repeated:
-            Positions(Stub(view=scene), election).receive(scene.sibling, each)
-        election.step(False)
-        assert election.obstacle == obstacle, (known, repeated)
+        words = {"sibling__repeated": sibling, "voter__repeated": voter, "other__repeated": idle}
+        scene = Scene("candidate", failed__position=own_word, **words)
+        assert (Election(scene).step(False) == Action.ANNOUNCE) == may_stand, (own_word, sibling, voter)
 
 
 def test_data_without_an_origin_is_replaced_only_by_such_data():
