@@ -72,7 +72,8 @@ class Replication:
         self.cluster_primary_id: Callable[[], bytes] = _no_node
         #: Returns the shard IDs of this node and of its primary, which can differ for a while; none outside a cluster.
         self.cluster_shard_ids: Callable[[], list[bytes]] = list
-        #: In a cluster: the replication ID of the data and the config epoch of its primary; empty and -1 if unknown.
+        #: The replication ID of the last sync; empty if unknown.  In a cluster also that of a primary, and the config
+        #: epoch of that history; -1 if unknown.
         self.data_source: bytes = b""
         self.data_epoch: int = -1
         #: The mark of foreign files whose data a cluster node has made that of its shard, and how it saves a new one.

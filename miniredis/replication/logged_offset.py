@@ -22,7 +22,7 @@ class LoggedOffset:
         self.loaded: int = 0
         #: The log that has the last annotation, the offset in that, and the log's two counts of bytes after it.
         self._log: LogBuffer | None = None
-        self._written: int = 0
+        self.written: int = 0
         self._commands: int = 0
         self._annotated: int = 0
 
@@ -31,21 +31,17 @@ class LoggedOffset:
         log = self._replying.log_buffer
         return self.loaded + log.command_bytes() if self.loaded and log is not None else self.loaded
 
-    def is_outdated(self) -> bool:
-        """Whether a new file has begun.  That repeats the last annotation without the commands after it."""
-        log = self._replying.log_buffer
-        return log is not None and (log is not self._log or log.annotated != self._annotated)
-
     def write(self, offset: int, *, is_exact: bool) -> None:
         """Annotate the log if a loader would compute another offset.
 
-        Unless `is_exact`, pings and messages alone wait for the next write.
+        Unless `is_exact`, pings and messages alone wait for the next write.  A new file repeats the last annotation
+        without the commands after it, and so needs a new one.
         """
         log = self._replying.log_buffer
         if log is None:
             return
         growth = log.command_bytes() - self._commands
-        is_wrong = offset != self._written + growth and (is_exact or growth > 0 or offset < self._written)
-        if is_wrong or self.is_outdated():
+        is_wrong = offset != self.written + growth and (is_exact or growth > 0 or offset < self.written)
+        if is_wrong or log is not self._log or log.annotated != self._annotated:
             log.annotate(offset_line(offset))
-            self._log, self._written, self._commands, self._annotated = log, offset, log.command_bytes(), log.annotated
+            self._log, self.written, self._commands, self._annotated = log, offset, log.command_bytes(), log.annotated

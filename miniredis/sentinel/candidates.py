@@ -90,8 +90,8 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
 
     A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
     promotion, and only while the primary is down and no other replica offers the data.  The same holds for one that has
-    lost writes, unless the failover would choose a replica that is older still.  Before these, an operator gets a
-    replica with the data that has only lost its primary too long ago.
+    lost writes, unless the failover would choose a replica that is older still.  Before these, an operator gets the
+    fullest of the replicas that have only lost their primary too long ago.
 
     A copy that is in step comes before one of the same data from before the last failover, whatever their offsets.
     """
@@ -104,7 +104,8 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
         best = min(good, key=_rank)
         good += [each for each in set_back if each.reached and best.likely_offset() < each.offset]
     elif is_forced and primary.is_down and (holders := holders_of_data(sentinel, primary, now_ms)):
-        good = [each for each in holders if judged[each] is Objection.OUTDATED]
+        outdated = [each for each in holders if judged[each] is Objection.OUTDATED]
+        return min(outdated, key=lambda each: (_rank(each)[0], -each.likely_offset(), _rank(each)), default=None)
     elif is_forced and primary.is_down:
         good = set_back or [each for each, found in judged.items() if found in WITHOUT_DATA]
     return min(good, key=_rank, default=None)

@@ -24,6 +24,8 @@ class Information:
         self.is_data_guessed = False
         #: None if the server keeps no record, or has only guessed it.
         self.origin: bytes | None = None
+        #: The replication ID with which its data has last been in step; it outlasts a restart.
+        self.synced_id = b""
         self.keys = 0
         #: The replication ID before the present one, and the offsets of the first write after it and of the last one.
         self.second_id = b""
@@ -119,6 +121,8 @@ def read_information(text: bytes) -> Information:
             found.has_strayed = value == b"1"
         elif name == b"replica_has_synced":
             found.has_synced = value == b"1"
+        elif name == b"replica_data_replid":
+            found.synced_id = value[:40]
         elif name == b"replica_data_origin":
             found.origin = value[:40]
         elif name.startswith(b"db") and value.startswith(b"keys="):

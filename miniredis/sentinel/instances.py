@@ -303,7 +303,7 @@ class Instance:
         self.was_in_step = False
         #: Whether the primary had keys at its last INFO, but did not list this replica as online.
         self.has_missed_keys = False
-        #: Whether this primary has ever listed it as online, with an acknowledged offset.
+        #: Whether this primary has ever listed it as online, with an acknowledged offset, or its record says so.
         self.was_online = False
         #: Whether it was known before the last failover, and whether it lacked stored writes then already.
         self.is_inherited = self.lacks_earlier_writes = False

@@ -79,6 +79,7 @@ OWN_FIELDS: Final = (
     "problems",
     "replica_has_data",
     "replica_has_strayed",
+    "replica_data_replid",
     "replica_has_synced",
     "replica_data_origin",
 )

@@ -2249,3 +2249,38 @@ async def test_a_replica_does_not_stand_on_an_old_word_of_its_primary_that_no_vo
     assert not stale.is_primary
     (stuck,) = [each for each in stale.peek("INFO problems").splitlines() if b"cluster_failover_stuck" in each]
     assert b"without its data would empty" in stuck
+
+
+async def test_a_former_primary_counts_once_its_files_say_that_it_has_synced_with_its_successor(site):
+    old, new = await start_pair(site, **LOG)
+    sentinel = await site.start_sentinel(old)
+    old.kill()
+    await new.shows(20, role="master")
+    await site.sleep(2)
+    await new.run("SET k v")
+    await site.sleep(3)
+    with site.cut(sentinel, old):
+        await old.boot(replicaof=f"{new.host} 6379")
+        await old.shows(master_link_status="up")
+        await old.settle()
+        await old.stop()
+        new.kill()
+        await old.boot()
+    await old.shows(30, role="master")
+    assert await old.run("GET k") == b"v"
+
+
+async def test_an_order_promotes_the_fullest_of_the_replicas_that_lost_their_primary_long_ago(site):
+    primary, behind = await start_pair(site, replica_priority=1)
+    await primary.run("SET first 1", "WAIT 1 0")
+    full = await site.start_replica(primary)
+    sentinel = await site.start_sentinel(primary)
+    await cut_off(behind)
+    await primary.run("SET second 2", "WAIT 1 0")
+    for each in (sentinel, primary):
+        each.kill()
+    await site.sleep(30)
+    await sentinel.boot()
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    await sentinel.repeat("SENTINEL FAILOVER m")
+    await full.shows(20, role="master")
