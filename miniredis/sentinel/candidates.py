@@ -91,7 +91,7 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
     promotion, and only while the primary is down and no other replica offers the data.  The same holds for one that has
     lost writes, unless the failover would choose a replica that is older still.  Before these, an operator gets the
-    fullest of the replicas that have only lost their primary too long ago.
+    fullest of the replicas that have only lost their primary too long ago, or a later snapshot of another.
 
     A copy that is in step comes before one of the same data from before the last failover, whatever their offsets.
     """
@@ -105,6 +105,7 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
         good += [each for each in set_back if each.reached and best.likely_offset() < each.offset]
     elif is_forced and primary.is_down and (holders := holders_of_data(sentinel, primary, now_ms)):
         outdated = [each for each in holders if judged[each] is Objection.OUTDATED]
+        outdated += [each for each in set_back if outdated and each.reached]
         return min(outdated, key=lambda each: (_rank(each)[0], -each.likely_offset(), _rank(each)), default=None)
     elif is_forced and primary.is_down:
         good = set_back or [each for each, found in judged.items() if found in WITHOUT_DATA]

@@ -2284,3 +2284,20 @@ async def test_an_order_promotes_the_fullest_of_the_replicas_that_lost_their_pri
     await site.until(lambda: "no-good-slave" in sentinel.log())
     await sentinel.repeat("SENTINEL FAILOVER m")
     await full.shows(20, role="master")
+
+
+async def test_an_order_prefers_a_later_snapshot_to_a_replica_that_lost_its_primary_long_ago(site):
+    primary = await site.start(**LOG)
+    behind, crashed = [await site.start_replica(primary) for _ in range(2)]
+    sentinel = await site.start_sentinel(primary)
+    await cut_off(behind)
+    await primary.run("SET later 1", "WAIT 1 0")
+    await crashed.run("SAVE")
+    await site.sleep(22)
+    await primary.run("SET last 1", "WAIT 1 0")
+    await site.sleep(13)
+    primary.kill()
+    await restart(crashed)
+    await site.until(lambda: "no-good-slave" in sentinel.log())
+    await sentinel.repeat("SENTINEL FAILOVER m")
+    await crashed.shows(20, role="master")
