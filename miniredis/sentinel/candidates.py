@@ -108,7 +108,8 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
         outdated += [each for each in set_back if outdated and each.reached]
         return min(outdated, key=lambda each: (_rank(each)[0], -each.likely_offset(), _rank(each)), default=None)
     elif is_forced and primary.is_down:
-        good = set_back or [each for each, found in judged.items() if found in WITHOUT_DATA]
+        forced = [each for each, found in judged.items() if found in (*WITHOUT_DATA, Objection.OUTDATED)]
+        good = [each for each in forced if not (each.lacks_data() or each.may_lack_keys())] or forced
     return min(good, key=_rank, default=None)
 
 

@@ -2301,3 +2301,22 @@ async def test_an_order_prefers_a_later_snapshot_to_a_replica_that_lost_its_prim
     await site.until(lambda: "no-good-slave" in sentinel.log())
     await sentinel.repeat("SENTINEL FAILOVER m")
     await crashed.shows(20, role="master")
+
+
+async def test_an_order_prefers_a_replica_that_missed_a_failover_long_ago_to_an_empty_one(site):
+    old, new = await start_pair(site)
+    await old.run("SET k v", "WAIT 1 0")
+    stale = await site.start_replica(old, replica_priority=200)
+    sentinel = await site.start_sentinel(old)
+    await new.run("CONFIG SET appendonly yes")
+    await cut_off(stale)
+    old.kill()
+    await new.shows(20, role="master")
+    await site.sleep(12)
+    await new.run("SET later 1")
+    await site.sleep(30)
+    new.kill()
+    await old.boot(replicaof=f"{new.host} 6379")
+    await site.until(lambda: "no-good-slave" in sentinel.log(), 30)
+    await sentinel.repeat("SENTINEL FAILOVER m")
+    await stale.shows(20, role="master")
