@@ -1948,14 +1948,17 @@ async def test_a_planned_failover_waits_until_a_former_primary_has_the_new_histo
 
 @pytest.mark.medium
 @pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
-@pytest.mark.parametrize("story", ["same history", "restart", "expired backlog"])
+@pytest.mark.parametrize("story", ["same history", "restart", "expired backlog", "snapshot", "other replica"])
 async def test_a_planned_failover_without_a_link_needs_the_same_data(site, story, has_written):
-    _, _, primary, replica = await site.start_cluster(0, 0, 1, **LOG, repl_ping_replica_period=1000, repl_timeout=2000)
+    settings = {"repl_ping_replica_period": 1000, "repl_timeout": 2000} | ({} if story == "snapshot" else LOG)
+    _, _, primary, replica, *others = await site.start_cluster(0, 0, 2 if story == "other replica" else 1, **settings)
     await primary.run("SET a v", "WAIT 1 0")
     await site.sleep(1)
     await cut_off(replica)
-    if story == "restart":
-        await restart(primary)
+    if story in ("restart", "snapshot"):
+        await restart(primary, "SAVE")
+    if story == "other replica":  # the slot record of the new primary counts in its offset
+        await swap_roles(primary := others[0])
     if story == "expired backlog":
         await primary.run("CONFIG SET repl-backlog-ttl 1")
     await site.sleep(3)

@@ -70,9 +70,11 @@ class ManualFailover:
             self.view.world.log("notice", "All primary replication stream processed, manual failover can start.")
 
     def _has_caught_up(self) -> bool:
-        """Without a link the offset may count another history."""
+        """Without a link, our offset may count another history.  And that of the primary counts more than writes."""
         world, position = self.view.world, self.view.myself.head().position
         if world.is_in_step():
             return world.offset() >= self.primary_offset
-        is_same_data = position is None or world.data_source().history in position.last_write.histories
-        return is_same_data and world.offset() == self.primary_offset
+        if position is None:
+            return world.offset() == self.primary_offset
+        is_final = position.header.is_paused and position.header.offset >= self.primary_offset >= world.offset()
+        return is_final and position.last_write.is_within(world.data_source().history, world.offset())

@@ -122,6 +122,7 @@ class Participant(Heartbeats):
                 if self.manual.pause_primary(sender):
                     # The ping contains the pause and our offset.
                     self.ping(sender)
+                    self.positions.tell(sender)
             case Position(node_id=sender.id):
                 sender.position = message
             case Position():

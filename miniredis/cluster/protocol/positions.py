@@ -2,7 +2,7 @@
 
 - The nodes of a shard answer each ping of one of its replicas with their position.
 - A primary also tells all other nodes: on each new link, and at once when its position changes.  That happens at a new
-  replication ID or epoch, and at the first write afterwards.
+  replication ID or epoch, and at the first write afterwards.  It tells a replica for which it pauses its writes.
 - Any node repeats the last position of a silent primary to the replicas of that primary.  The last word that a replica
   has got from that primary itself may be old.
 """
@@ -30,11 +30,13 @@ class Positions:
         world = self._view.world
         present = (world.data_source(), world.last_write().histories) if self._view.myself.is_primary else None
         if present is not None and present != self._announced:
-            position = self._own()
             for node in self._view.peers():
-                if node.reads_positions:
-                    self._sender.send_to(node, position)
+                self.tell(node)
         self._announced = present or (DataSource(), ())
+
+    def tell(self, node: ClusterNode) -> None:
+        if node.reads_positions:
+            self._sender.send_to(node, self._own())
 
     def answer_ping(self, link: Link, node: ClusterNode) -> None:
         is_new_link = not link.has_position and self._announced[0].history
