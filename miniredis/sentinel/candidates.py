@@ -6,6 +6,7 @@ never in a verdict: a sentinel must not warn of a failover that it would make.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import StrEnum
 from typing import Final
 
@@ -88,39 +89,50 @@ def holders_of_data(sentinel: Sentinel, primary: Instance, now_ms: int) -> list[
 def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_forced: bool = False) -> Instance | None:
     """The best replica against which there is no objection.
 
-    A replica that has never had the data would empty the primary when that returns.  So only an operator can force its
-    promotion, and only while the primary is down and no other replica offers the data.  The same holds for one that has
-    lost writes, unless the failover would choose a replica that is older still.  Before these, an operator gets the
-    fullest of the replicas that have only lost their primary too long ago, or a later snapshot of another.
+    A copy that is in step comes before one of the same data from before the last failover, whatever their offsets.  One
+    that has lost writes counts only if the failover would otherwise choose a replica that is older still.
 
-    A copy that is in step comes before one of the same data from before the last failover, whatever their offsets.
+    Without such a replica, an operator can force the fullest of the others while the primary is down.  That is refused
+    if the only replicas that offer the data are ruled out for another reason, since the winner would empty them.
     """
     judged = {each: objection(sentinel, primary, each, now_ms) for each in primary.replicas.values()}
     good = [each for each, found in judged.items() if found is None]
     current = {each.origin for each in good if each.was_in_step and each.origin and not each.differs}
     good = [each for each in good if not (each.has_missed_failover() and each.origin in current)]
-    set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES]
-    if good:
-        best = min(good, key=_rank)
-        good += [each for each in set_back if each.reached and best.likely_offset() < each.offset]
-    elif is_forced and primary.is_down and (holders := holders_of_data(sentinel, primary, now_ms)):
-        outdated = [each for each in holders if judged[each] is Objection.OUTDATED]
-        outdated += [each for each in set_back if outdated and each.reached]
-        return min(outdated, key=lambda each: (_rank(each)[0], -each.likely_offset(), _rank(each)), default=None)
-    elif is_forced and primary.is_down:
-        forced = [each for each, found in judged.items() if found in (*WITHOUT_DATA, Objection.OUTDATED)]
-        good = [each for each in forced if not (each.lacks_data() or each.may_lack_keys())] or forced
-    return min(good, key=_rank, default=None)
+    if (best := _best(good, _rank)) is not None:
+        set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES and each.reached]
+        return _best([best, *(each for each in set_back if best.likely_offset() < each.offset)], _rank)
+    holders = holders_of_data(sentinel, primary, now_ms)
+    if not (is_forced and primary.is_down) or (holders and Objection.OUTDATED not in map(judged.get, holders)):
+        return None
+    return _best([each for each, found in judged.items() if found in (*WITHOUT_DATA, Objection.OUTDATED)], _loss)
 
 
-def _rank(replica: Instance) -> tuple[object, ...]:
-    """The lowest is the best.  Only signs of other data outweigh the priority and the offset, or writes would be lost.
+def _best(replicas: list[Instance], rank: Callable[[Instance, int], tuple[object, ...]]) -> Instance | None:
+    """A server that has restarted may report no offset.  That of its files counts beside one of the same history."""
+    first = min(replicas, key=lambda each: rank(each, each.offset), default=None)
+    if first is None:
+        return None
+    history = first.synced_id if first.loaded_offset else first.sync.replication_id
+    return min(replicas, key=lambda each: rank(each, each.offset_beside(history)))
 
-    A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
-    """
-    doubts = replica.is_new, replica.has_other_history(), replica.differs, not replica.sync.takes_part()
-    priority, lag, *names = worth(replica)
-    return doubts, priority, lag, not replica.follows_primary(), replica.is_over_limit, names
+
+def _doubts(replica: Instance) -> tuple[bool, ...]:
+    """Signs of other data.  A member of a min-sync-replicas group fetches what it lacks, and keeps the promise."""
+    return replica.is_new, replica.has_other_history(), replica.differs, not replica.sync.takes_part()
+
+
+def _rank(replica: Instance, offset: int) -> tuple[object, ...]:
+    """The lowest is the best.  Only doubts outweigh the priority and the offset, or writes would be lost."""
+    priority, _, *names = worth(replica)
+    return _doubts(replica), priority, -offset, not replica.follows_primary(), replica.is_over_limit, names
+
+
+def _loss(replica: Instance, offset: int) -> tuple[object, ...]:
+    """The rank in a forced failover, in which the priority only decides among equal copies."""
+    is_empty = replica.lacks_data() or replica.may_lack_keys()
+    lacks_all_writes = replica.has_lost_writes() and not replica.reached
+    return is_empty, lacks_all_writes, _doubts(replica), -max(offset, replica.likely_offset()), _rank(replica, offset)
 
 
 def worth(replica: Instance) -> tuple[int, int, bool, bytes]:

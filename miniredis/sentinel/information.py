@@ -26,6 +26,8 @@ class Information:
         self.origin: bytes | None = None
         #: The replication ID with which its data has last been in step; it outlasts a restart.
         self.synced_id = b""
+        #: How far its files reach with that ID; 0 if it has been in step or written to since its start.
+        self.loaded_offset = 0
         self.keys = 0
         #: The replication ID before the present one, and the offsets of the first write after it and of the last one.
         self.second_id = b""
@@ -123,6 +125,8 @@ def read_information(text: bytes) -> Information:
             found.has_synced = value == b"1"
         elif name == b"replica_data_replid":
             found.synced_id = value[:40]
+        elif name == b"replica_loaded_offset":
+            found.loaded_offset = _number(value)
         elif name == b"replica_data_origin":
             found.origin = value[:40]
         elif name.startswith(b"db") and value.startswith(b"keys="):

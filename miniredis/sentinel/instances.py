@@ -277,6 +277,9 @@ class Instance:
         self.reports_no_data = False
         #: As `Information.origin`.
         self.origin: bytes | None = None
+        #: As in `Information`.
+        self.synced_id = b""
+        self.loaded_offset: int = 0
         #: Whether it has been a primary or linked to another server since it was last linked to its present primary.
         self.has_strayed = False
         #: As `Information.histories`.  Of a primary: all that it has had, also before restarts and failovers.
@@ -416,10 +419,15 @@ class Instance:
         """Whether it has not followed the present primary yet, so that its offset counts writes to an earlier one."""
         return self.is_inherited and not (self.reached or self.was_online)
 
+    def offset_beside(self, history: bytes) -> int:
+        """Its offset, or that of its files if they have this replication ID."""
+        return max(self.offset, self.loaded_offset if self.synced_id == history else 0)
+
     def likely_offset(self) -> int:
-        """Its offset; after a restart from a log, which loses that, the last one that was seen."""
+        """Its offset; if a restart has lost that, as Redis's from a log, the last one that was seen."""
         history = self.primary.sync.replication_id if self.primary is not None else b""
-        return self.offset if self.offset > 1 else self.reached.get(history, 0)
+        offset = self.offset_beside(history)
+        return offset if offset > 1 else self.reached.get(history, 0)
 
     def has_other_history(self) -> bool:
         """Whether its offset counts other writes than those of the primary.

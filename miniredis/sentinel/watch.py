@@ -373,6 +373,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         watched.histories |= information.histories()
     if instance is not watched:
         instance.histories = information.histories()
+        instance.synced_id, instance.loaded_offset = information.synced_id, information.loaded_offset
         instance.was_online |= information.synced_id != b"" and information.synced_id == watched.sync.replication_id
     is_holder = bool(information.histories() & watched.histories)
     if is_holder or information.origin in watched.origins - {b""}:

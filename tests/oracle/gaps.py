@@ -80,6 +80,7 @@ OWN_FIELDS: Final = (
     "replica_has_data",
     "replica_has_strayed",
     "replica_data_replid",
+    "replica_loaded_offset",
     "replica_has_synced",
     "replica_data_origin",
 )

@@ -2323,3 +2323,56 @@ async def test_an_order_prefers_a_replica_that_missed_a_failover_long_ago_to_an_
     await site.until(lambda: "no-good-slave" in sentinel.log(), 30)
     await sentinel.repeat("SENTINEL FAILOVER m")
     await stale.shows(20, role="master")
+
+
+@pytest.mark.parametrize("fuller", ["restarted", "running"])
+async def test_a_replica_ranks_by_the_offset_of_its_log_after_a_restart(site, fuller):
+    primary, restarted = await start_pair(site, **LOG)
+    running = await site.start_replica(primary)
+    await site.start_sentinel(primary)
+    await primary.run("SET a v", "WAIT 2 0")
+    await cut_off(running if fuller == "restarted" else restarted)
+    await primary.run(f"SET later {'v' * 999}", "WAIT 1 0")
+    await restarted.settle()
+    primary.kill()
+    restarted.kill()
+    await restarted.boot(replicaof=f"{primary.host} 6379")
+    assert await (await elected(site, restarted, running)).run("EXISTS later") == 1
+
+
+@pytest.mark.parametrize("has_missed_failover", [True, False])
+async def test_the_log_of_a_former_primary_outranks_only_a_replica_of_its_own_history(site, has_missed_failover):
+    old, new = await start_pair(site, **LOG, replica_priority=1)
+    other = await site.start_replica(old)
+    await old.run("SET a v", "WAIT 2 0", "CONFIG SET replica-priority 100")
+    sentinel = await site.start_sentinel(old)
+    for each in (new, other):
+        await cut_off(each)
+    await old.run(f"SET unsent {'v' * 99999}")
+    if not has_missed_failover:
+        await other.run("CONFIG SET masteruser default")
+    old.kill()
+    await elected(site, new)
+    await site.until(lambda: "+switch-master" in sentinel.log(), 60)
+    await site.sleep(1)
+    sentinel.kill()
+    new.kill()
+    await old.boot(replica_priority=100)
+    await sentinel.boot()
+    await site.until(lambda: "+selected-slave" in sentinel.log().rpartition("+monitor")[2], 30)
+    assert (old if has_missed_failover else other).host in sentinel.log().rpartition("+selected-slave")[2].split()
+
+
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+async def test_the_offset_of_files_holds_only_until_a_write_of_the_server_itself(site, files):
+    settings, command = FILES[files]
+    primary, replica = await start_pair(site, **settings)
+    await primary.run("SET a v", "WAIT 1 0")
+    await restart(replica, command, replicaof=None)
+    assert replica.figure("replica_data_replid") == primary.figure("master_replid")
+    assert 0 < int(replica.figure("replica_loaded_offset")) <= int(primary.figure("master_repl_offset"))
+    await replica.run("SET stray v", command)
+    await site.sleep(0.3)
+    assert replica.figure("replica_loaded_offset") == "0"
+    await restart(replica)
+    assert replica.figure("replica_data_replid") != primary.figure("master_replid")
