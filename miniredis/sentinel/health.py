@@ -156,7 +156,13 @@ def _link_remedy(instance: Instance, cause: str) -> str:
         return f"If it has restarted with a new ID, or is gone for good, {_reset(instance.primary or instance)}"
     start = "Start that server, or check the network."
     if instance.primary is None:
-        start += "  Without its data it would empty its replicas: then replace it first." * bool(instance.replicas)
+        if instance.replicas:
+            start += "  Without its data it would empty its replicas: then replace it first."
+        elif not instance.info:  # as after SENTINEL RESET
+            start += (
+                "  Only that server can name its replicas.  If it is gone for good, send the fullest of them REPLICAOF "
+                "NO ONE and the others REPLICAOF with its address, which is then the right one."
+            )
         return f"{start}  If the address is wrong, correct it with SENTINEL REMOVE {name} and SENTINEL MONITOR."
     if _link_failure(instance.primary):
         return start

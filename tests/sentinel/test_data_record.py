@@ -2376,3 +2376,15 @@ async def test_the_offset_of_files_holds_only_until_a_write_of_the_server_itself
     assert replica.figure("replica_loaded_offset") == "0"
     await restart(replica)
     assert replica.figure("replica_data_replid") != primary.figure("master_replid")
+
+
+async def test_a_sentinel_that_has_forgotten_the_replicas_of_a_dead_primary_names_a_way_out(site):
+    primary, replica = await start_pair(site, replica_priority=0)
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    primary.kill()
+    await sentinel.run("SENTINEL RESET m")
+    await site.until(lambda: b"REPLICAOF NO ONE" in sentinel.peek("INFO problems"), 30)
+    await replica.run("REPLICAOF NO ONE")
+    await sentinel.run("SENTINEL REMOVE m", f"SENTINEL MONITOR m {replica.host} 6379 1")
+    await site.until(lambda: b"kind=" not in sentinel.peek("INFO problems"), 30)
