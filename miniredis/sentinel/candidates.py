@@ -113,7 +113,7 @@ def _best(replicas: list[Instance], rank: Callable[[Instance, int], tuple[object
     first = min(replicas, key=lambda each: rank(each, each.offset), default=None)
     if first is None:
         return None
-    history = first.synced_id if first.loaded_offset else first.sync.replication_id
+    history, _ = first.position()
     return min(replicas, key=lambda each: rank(each, each.offset_beside(history)))
 
 

@@ -306,6 +306,8 @@ class Instance:
         self.was_in_step = False
         #: Whether the primary had keys at its last INFO, but did not list this replica as online.
         self.has_missed_keys = False
+        #: Likewise whether the primary had none, in the history of this replica: any keys here have been deleted there.
+        self.has_missed_flush = False
         #: Whether this primary has ever listed it as online, with an acknowledged offset, or its record says so.
         self.was_online = False
         #: Whether it was known before the last failover, and whether it lacked stored writes then already.
@@ -381,7 +383,7 @@ class Instance:
         """Whether this replica is empty and has not been in step, while another server of the group may have keys.
 
         The record cannot tell: its files may be older than the first key, or it may have been emptied while it was
-        away.  Nor can offsets, since a restart from a log loses them.
+        away.  Only a replica that is known to be behind this one does not count.
         """
         primary = self.primary
         if primary is None or self.was_in_step or self.keys != 0:
@@ -389,7 +391,7 @@ class Instance:
         for each in primary.replicas.values():
             may_have_new_keys = (not each.is_connected or each.is_down) and not self.has_outlived_primary
             may_have_keys = each.is_loading or ((each.keys != 0 or may_have_new_keys) and not each.lacks_data())
-            if each is not self and may_have_keys:
+            if each is not self and may_have_keys and not (each.has_missed_flush or each.is_behind(self)):
                 return True
         # The primary's last INFO may be older than its last flush, so that counts only against a replica that has left.
         has_left = self.has_strayed or self.has_lost_stream or not (self.follows_primary() or self.has_restarted)
@@ -418,6 +420,16 @@ class Instance:
     def has_missed_failover(self) -> bool:
         """Whether it has not followed the present primary yet, so that its offset counts writes to an earlier one."""
         return self.is_inherited and not (self.reached or self.was_online)
+
+    def position(self) -> tuple[bytes, int]:
+        """The replication ID and the offset of its data."""
+        return (self.synced_id, self.loaded_offset) if self.loaded_offset else (self.sync.replication_id, self.offset)
+
+    def is_behind(self, other: Instance) -> bool:
+        """Whether it runs, and has less of the same history."""
+        (history, offset), (other_history, other_offset) = self.position(), other.position()
+        is_known = self.is_connected and not (self.is_down or self.is_loading) and self.info_ms > self.link.closed_ms
+        return is_known and history == other_history and 1 < offset < other_offset
 
     def offset_beside(self, history: bytes) -> int:
         """Its offset, or that of its files if they have this replication ID."""

@@ -351,12 +351,15 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         for replica in instance.replicas.values():
             is_online = any(replica.address.is_at(host, port) for host, port in online)
             replica.has_missed_keys = information.keys > 0 and not is_online
+            is_left = not is_online and information.sync.replication_id == replica.position()[0]
+            replica.has_missed_flush = is_left and information.keys == 0 and not information.is_loading
             replica.was_online |= any(replica.address.is_at(host, port) for host, port in information.acknowledging)
     watched = instance.primary or instance
     shares_history = information.sync.replication_id == watched.sync.replication_id
     if information.primary_link_up or shares_history:
         instance.is_new = False
-    instance.has_missed_keys &= not information.primary_link_up
+    if information.primary_link_up:
+        instance.has_missed_keys = instance.has_missed_flush = False
     follows = watched.address.is_at(information.primary_host, information.primary_port)
     if instance is watched:
         _take_logged_writes(instance, information)

@@ -2388,3 +2388,49 @@ async def test_a_sentinel_that_has_forgotten_the_replicas_of_a_dead_primary_name
     await replica.run("REPLICAOF NO ONE")
     await sentinel.run("SENTINEL REMOVE m", f"SENTINEL MONITOR m {replica.host} 6379 1")
     await site.until(lambda: b"kind=" not in sentinel.peek("INFO problems"), 30)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+@pytest.mark.parametrize("story", ["stale returns", "stale stays down", "new keys return", "new keys stay down"])
+async def test_a_restarted_replica_without_keys_counts_if_the_keys_of_the_other_are_older(site, files, story):
+    settings, command = FILES[files]
+    primary, emptied = await start_pair(site, **settings)
+    await primary.run("SET job v", "WAIT 1 0")
+    other = await site.start_replica(primary, **settings)
+    await site.start_sentinel(primary)
+    if "stale" in story:
+        await other.run(command)
+        await other.stop()
+    await primary.run("DEL job", "WAIT 1 0")
+    await site.sleep(0.3 if story == "stale returns" else 11)
+    await emptied.run(command)
+    await emptied.stop()
+    if "new keys" in story:
+        await site.sleep(0.3)
+        await primary.run("SET later v", "WAIT 1 0")
+        await other.run(command)
+        await other.stop()
+    primary.kill()
+    for each in [emptied] if "down" in story else [other, emptied]:
+        await each.boot(replicaof=f"{primary.host} 6379")
+    await site.sleep(15)
+    assert emptied.is_primary == ("stale" in story)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("is_stale", [True, False], ids=["older keys", "later keys"])
+async def test_a_cluster_replica_without_keys_yields_only_to_a_sibling_that_may_be_ahead(site, is_stale):
+    _, _, primary, emptied, other = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=0)
+    await primary.run("SET a v", "WAIT 2 0")
+    if is_stale:
+        await other.stop()
+    await primary.run("DEL a", "WAIT 1 0")
+    await emptied.stop()
+    if not is_stale:
+        await primary.run("SET a later", "WAIT 1 0")
+        await other.stop()
+    primary.kill()
+    for each in (other, emptied):
+        await each.boot()
+    assert await elected(site, emptied, other) is (emptied if is_stale else other)

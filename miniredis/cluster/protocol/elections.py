@@ -24,7 +24,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import Enum, StrEnum, auto
 
-from miniredis.cluster.protocol.messages import DataSource, Header
+from miniredis.cluster.protocol.messages import DataSource, Header, Position
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import slots_in
 from miniredis.cluster.protocol.view import ClusterView
@@ -257,10 +257,15 @@ class Election:
         return [each for each in myself.primary.replicas if each is not myself]
 
     def _leaves_it_to_siblings(self, now_ms: int, timeout_ms: int) -> bool:
-        """Whether a sibling has not yet had the time to notice the failure and to win.  Offsets cannot tell which
-        of them has keys, since the files of other releases may lack them.
+        """Whether a sibling has not yet had the time to notice the failure and to win.  Only a position can tell that
+        one is behind us, since the files of other releases may lack an offset.
         """
-        siblings = self._siblings()
+        history, offset = self.view.world.data_source().history, self.view.world.offset()
+
+        def is_behind(position: Position | None) -> bool:
+            return position is not None and position.source.history == history and 0 < position.header.offset < offset
+
+        siblings = [each for each in self._siblings() if not (history and is_behind(each.position))]
         if not self._yields_since_ms or not all(map(_can_stand, siblings)):
             self._yields_since_ms = now_ms
         return len(siblings) > 0 and now_ms - self._yields_since_ms <= timeout_ms
