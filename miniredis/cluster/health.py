@@ -28,10 +28,10 @@ FORGOTTEN: Final = ProblemKind(
     "with its ID to the others, and stop it.",
     grace_ms=20_000,
 )
+REJOIN: Final = "Start that node, and run CLUSTER MEET with its address."
 NO_ADDRESS: Final = ProblemKind(
     "primary_address",
-    "Start that node, and run CLUSTER MEET with its address.  If it is gone for good, send CLUSTER FAILOVER TAKEOVER "
-    "to this replica.",
+    f"{REJOIN}  If it is gone for good, send CLUSTER FAILOVER TAKEOVER to the replica with the data.",
     grace_ms=10_000,
 )
 UNSERVED: Final = ProblemKind(
@@ -126,7 +126,16 @@ class ClusterHealth:
             yield Finding(FORGOTTEN, "", cause + " and more" * (len(strangers) > MAX_SHOWN))
         if primary is not None and not (primary.ip and primary.port_by(tls=False)):
             cause = f"The primary {primary.id.decode()} has no address for replication"
-            yield Finding(NO_ADDRESS, "", cause, self._rivalry(primary) + NO_ADDRESS.remedy)
+            remedy = f"{REJOIN}  If it is gone for good, send CLUSTER FAILOVER TAKEOVER {self._successor()}."
+            yield Finding(NO_ADDRESS, "", cause, self._rivalry(primary) + remedy)
+
+    def _successor(self) -> str:
+        """Where an operator should send the order to replace our primary."""
+        if (better := best_sibling(self.view)) is not None:
+            return f"to {better.ip.decode()}:{better.port or better.tls_port}, which has later writes than this node"
+        if self.world.lacks_data() or self.world.is_empty_since_start():
+            return f"to {WITH_DATA}"
+        return "here"
 
     def _strangers(self) -> list[ClusterNode]:
         return [node for node in self.view.peers() if not node.knows_us and not node.flags & (UNREACHABLE | HANDSHAKE)]
@@ -266,9 +275,7 @@ class ClusterHealth:
         patience_ms = max(settings.node_timeout_ms * TAKEOVER_TIMEOUTS * has_majority, MIN_TAKEOVER_MS)
         if self.world.now_ms() - failed_ms <= patience_ms:
             return
-        remedy, order, place = "", "FORCE" if has_majority else "TAKEOVER", "here"
-        if (better := best_sibling(self.view)) is not None:
-            place = f"to {better.ip.decode()}:{better.port or better.tls_port}, which has later writes than this node"
+        remedy, order, place = "", "FORCE" if has_majority else "TAKEOVER", self._successor()
         if refusal := self.world.promotion_refusal():
             detail = refusal
         elif self.world.lacks_data():
@@ -289,7 +296,7 @@ class ClusterHealth:
         if not remedy and self.world.is_synchronous():  # an election would wait for the group
             remedy = "Start the missing nodes.  If they are gone for good, send CLUSTER FAILOVER TAKEOVER to a replica "
             remedy += "with replica_has_data:1, and then SYNCGROUP FORCE if it lists sync_takeover."
-        if not remedy and better is not None:
+        if not remedy and best_sibling(self.view) is not None:
             remedy = f"Start the missing nodes, or send CLUSTER FAILOVER FORCE {place}."
         elif not remedy and self.election.obstacle == Obstacle.OUTDATED:
             remedy = "If the primary or another of its replicas still has the data, start that.  Otherwise send "

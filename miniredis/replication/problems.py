@@ -83,7 +83,7 @@ REMEDIES: Final = (
     (
         ("is not the cluster node",),
         "Start the primary as a cluster node with its own folder, or correct its cluster-announce-port.  If its "
-        "nodes.conf is lost, do what cluster_link_failing says: this replica has kept its data.",
+        "nodes.conf is lost, do what cluster_link_failing says.",
     ),
     (
         ("NOMASTERLINK", "LOADING", "MASTERDOWN", "BUSY", "Not following MASTER"),

@@ -50,6 +50,7 @@ _DISABLING: Final = re.compile(rf"[:=]({NOT_SAVED.name}|{TILT.name})\b".encode()
 #: Another sentinel that has sent no hello about a primary for this many publish-periods does not watch it.
 SILENT_PERIODS: Final = 15
 NO_PRIMARY: Final = "It does not act as a primary"
+START_SENTINELS: Final = "Start the missing sentinels, and mend their problems."
 
 
 class SentinelHealth:
@@ -230,14 +231,16 @@ def failover_verdict(sentinel: Sentinel, primary: Instance, now_ms: int) -> tupl
     if sentinel.save_failure or sentinel.in_tilt:
         unfit.append(_unsaved(sentinel) if sentinel.save_failure else "This sentinel is in TILT mode.")
     usable, can_agree, can_authorise = check_quorum(primary, len(unfit))
+    reason, remedy = _why_no_successor(sentinel, primary, now_ms)
     if not (can_agree and can_authorise) or sentinel.save_failure:
         sentences = [f"NOQUORUM {usable} usable Sentinels."]
         if not can_agree:
             sentences.append("Not enough available Sentinels to reach the specified quorum for this master.")
         if not can_authorise:
             sentences.append("Not enough available Sentinels to reach the majority and authorize a failover.")
+        if reason and primary.is_down:  # votes alone would not help, and an order may lose data
+            return " ".join([*sentences, *unfit, f"{reason.rstrip('.')}."]), f"{START_SENTINELS}  {remedy}".rstrip()
         return " ".join(sentences + unfit), _quorum_remedy(primary)
-    reason, remedy = _why_no_successor(sentinel, primary, now_ms)
     if reason:
         verdict = f"NOGOODSLAVE {usable} usable Sentinels, but no suitable replica. {reason.rstrip('.')}."
         return verdict, remedy or NO_FAILOVER.remedy
@@ -252,7 +255,7 @@ def _quorum_remedy(primary: Instance) -> str:
             f"SENTINEL SET {name} quorum, or start more sentinels.  Each must watch this primary as {name}, and have "
             "its own myid."
         )
-    start = "Start the missing sentinels, and mend their problems.  If some are gone for good,"
+    start = f"{START_SENTINELS}  If some are gone for good,"
     if primary.is_down:
         return f"{start} send SENTINEL FAILOVER {name} here, which needs no votes."
     return f"{start} send SENTINEL RESET {name} to the others, and lower the quorum."

@@ -2434,3 +2434,34 @@ async def test_a_cluster_replica_without_keys_yields_only_to_a_sibling_that_may_
     for each in (other, emptied):
         await each.boot()
     assert await elected(site, emptied, other) is (emptied if is_stale else other)
+
+
+@pytest.mark.parametrize("has_data", [True, False])
+async def test_a_sentinel_without_a_quorum_says_if_an_order_would_promote_an_empty_replica(site, has_data):
+    primary, replica = await start_pair(site)
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel, *others = [await site.start_sentinel(primary, 2) for _ in range(3)]
+    await site.sleep(5)
+    for each in (primary, *others):
+        each.kill()
+    if not has_data:
+        await restart(replica, replicaof=f"{primary.host} 6379")
+    await site.until(lambda: b"sentinel_cannot_fail_over" in sentinel.peek("INFO problems"), 40)
+    (entry,) = [each for each in sentinel.peek("INFO problems").splitlines() if b"cannot_fail_over" in each]
+    assert (b"never had the data" in entry, b"needs no votes" in entry) == (not has_data, has_data)
+
+
+@pytest.mark.medium
+async def test_an_empty_replica_whose_primary_has_no_address_is_not_told_to_take_over(site):
+    _, _, primary, full, emptied = await site.start_cluster(0, 0, 2, cluster_replica_no_failover="yes")
+    await primary.run("SET a v", "WAIT 2 0")
+    primary.kill()
+    emptied.kill()
+    shutil.rmtree(primary.folder)
+    primary.folder.mkdir()
+    for each in (primary, emptied):
+        await each.boot()
+    await site.until(lambda: all(b"=primary_address" in each.peek("INFO problems") for each in (full, emptied)), 40)
+    for each in (full, emptied):
+        (entry,) = [line for line in each.peek("INFO problems").splitlines() if b"=primary_address" in line]
+        assert (b"TAKEOVER here" in entry) == (each is full)
