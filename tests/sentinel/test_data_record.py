@@ -2465,3 +2465,12 @@ async def test_an_empty_replica_whose_primary_has_no_address_is_not_told_to_take
     for each in (full, emptied):
         (entry,) = [line for line in each.peek("INFO problems").splitlines() if b"=primary_address" in line]
         assert (b"TAKEOVER here" in entry) == (each is full)
+
+
+async def test_messages_to_a_restarted_primary_do_not_raise_the_offset_of_its_files(site):
+    primary, replica = await start_pair(site)
+    await primary.run("SET a v", "WAIT 1 0")
+    await restart(replica, "SAVE", replicaof=None)
+    await replica.run(f"PUBLISH hello {'v' * 999}")
+    await restart(replica, "SAVE")
+    assert int(replica.figure("replica_loaded_offset")) <= int(primary.figure("master_repl_offset"))
