@@ -76,5 +76,8 @@ class ManualFailover:
             return world.offset() >= self.primary_offset
         if position is None:
             return world.offset() == self.primary_offset
+        own = world.data_source()
+        if 0 < world.offset() == self.primary_offset and own.origin == position.source.origin:
+            return True  # a restart forgets the earlier histories, but its offset counts every write
         is_final = position.header.is_paused and position.header.offset >= self.primary_offset >= world.offset()
-        return is_final and position.last_write.is_within(world.data_source().history, world.offset())
+        return is_final and position.last_write.is_within(own.history, world.offset())
