@@ -42,7 +42,7 @@ def replication_fields(replication: ServerReplication) -> Fields:
     fields.append(("replica_has_strayed", int(engine.role.is_replica and replication.primary_link.has_strayed)))
     fields.append(("replica_data_origin", history.origin))
     fields.append(("replica_data_replid", replication.data_source))
-    fields.append(("replica_loaded_offset", history.loaded_offset))
+    fields.append(("replica_loaded_offset", history.loaded_offset()))
     fields.append(("connected_slaves", len(primary.replicas)))
     fields.append(("replicas_waiting_psync", 0))  # no snapshot uses a connection of its own
     if config.int("min-replicas-to-write") > 0 and config.int("min-replicas-max-lag") > 0:

@@ -1948,19 +1948,25 @@ async def test_a_planned_failover_waits_until_a_former_primary_has_the_new_histo
 
 @pytest.mark.medium
 @pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
-@pytest.mark.parametrize("story", ["same history", "restart", "expired backlog", "snapshot", "other replica"])
+@pytest.mark.parametrize(
+    "story", ["same history", "restart", "expired backlog", "expired backlog and stop", "snapshot", "other replica"]
+)
 async def test_a_planned_failover_without_a_link_needs_the_same_data(site, story, has_written):
     settings = {"repl_ping_replica_period": 1000, "repl_timeout": 2000} | ({} if story == "snapshot" else LOG)
     _, _, primary, replica, *others = await site.start_cluster(0, 0, 2 if story == "other replica" else 1, **settings)
     await primary.run("SET a v", "WAIT 1 0")
     await site.sleep(1)
     await cut_off(replica)
+    if "expired backlog" in story:
+        await primary.run("CONFIG SET repl-backlog-ttl 1")
+        await primary.shows(30, repl_backlog_active="0")
+    if "stop" in story:
+        await primary.stop()
+        await primary.boot()
     if story in ("restart", "snapshot"):
         await restart(primary, "SAVE")
     if story == "other replica":  # the slot record of the new primary counts in its offset
         await swap_roles(primary := others[0])
-    if story == "expired backlog":
-        await primary.run("CONFIG SET repl-backlog-ttl 1")
     await site.sleep(3)
     if has_written:
         await primary.repeat("SET a confirmed")
@@ -2372,9 +2378,9 @@ async def test_the_offset_of_files_holds_only_until_a_write_of_the_server_itself
     assert replica.figure("replica_data_replid") == primary.figure("master_replid")
     assert 0 < int(replica.figure("replica_loaded_offset")) <= int(primary.figure("master_repl_offset"))
     await replica.run("SET stray v", command)
-    await site.sleep(0.3)
     assert replica.figure("replica_loaded_offset") == "0"
-    await restart(replica)
+    replica.kill()
+    await replica.boot()
     assert replica.figure("replica_data_replid") != primary.figure("master_replid")
 
 
@@ -2473,4 +2479,22 @@ async def test_messages_to_a_restarted_primary_do_not_raise_the_offset_of_its_fi
     await restart(replica, "SAVE", replicaof=None)
     await replica.run(f"PUBLISH hello {'v' * 999}")
     await restart(replica, "SAVE")
-    assert int(replica.figure("replica_loaded_offset")) <= int(primary.figure("master_repl_offset"))
+    assert replica.figure("replica_data_replid") != primary.figure("master_replid")
+
+
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+@pytest.mark.parametrize("returns", [True, False], ids=["primary runs", "primary dies"])
+async def test_the_files_of_a_replica_that_has_evicted_keys_do_not_count_as_in_step(site, files, returns):
+    settings, command = FILES[files]
+    primary, replica = await start_pair(site, **settings)
+    await primary.run("MSET " + " ".join(f"k{number} {'v' * 9999}" for number in range(50)), "WAIT 1 0")
+    limit = int(replica.figure("used_memory")) - 200_000
+    await replica.run(f"CONFIG SET replica-ignore-maxmemory no maxmemory-policy allkeys-random maxmemory {limit}")
+    await lists(replica, "replica_differs")
+    if not returns:
+        primary.kill()
+    await restart(replica, command, replicaof=f"{primary.host} 6379")
+    if returns:
+        await replica.repeat("DBSIZE", "50")
+    else:
+        assert [replica.figure(each) for each in ("replica_loaded_offset", "slave_repl_offset")] == ["0", "0"]
