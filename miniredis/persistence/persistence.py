@@ -28,7 +28,7 @@ from miniredis.persistence.live_log import CHECK_EVERY_NS, LiveLog, LogState
 from miniredis.persistence.loading import Loading
 from miniredis.persistence.rewriting import Operation, Rewriter
 from miniredis.persistence.snapshots import SNAPSHOT, Snapshots
-from miniredis.persistence.startup import NEEDS_LOG, Startup
+from miniredis.persistence.startup import NEEDS_LOG, UNLISTED_WRITES, Startup
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.persistence.writers import Writer
 
@@ -260,6 +260,7 @@ class Persistence:
 
     def _data_replaced(self, functions: list[bytes]) -> None:
         """Start a new log with its own base, or else save where Redis keeps the file of a full sync as its RDB file."""
+        self.engine.problems.remove(UNLISTED_WRITES)  # as after a crash during the first base of the last full sync
         if self.log is None:
             # A file without data would keep nothing, and let a failover choose this replica after a crash.
             if (self.engine.keyspace.total_keys() > 0 or functions) and self.snapshots.save_points():

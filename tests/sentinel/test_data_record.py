@@ -2498,3 +2498,19 @@ async def test_the_files_of_a_replica_that_has_evicted_keys_do_not_count_as_in_s
         await replica.repeat("DBSIZE", "50")
     else:
         assert [replica.figure(each) for each in ("replica_loaded_offset", "slave_repl_offset")] == ["0", "0"]
+
+
+async def test_a_crash_during_the_first_base_after_a_full_sync_lists_nothing_once_the_replica_is_in_step(site):
+    primary, replica = await start_pair(site, appendonly="yes", repl_backlog_size=16384)
+    await cut_off(replica)
+    await primary.run("MSET " + " ".join(f"k{number} {'v' * 999}" for number in range(50)))
+    with patch.object(replica.service.persistence.persistence.rewriter, "poll"):  # the base is never complete
+        await replica.run("CONFIG SET masteruser default")
+        await replica.shows(30, master_link_status="up")
+        await primary.run("SET later v", "WAIT 1 0")
+        await site.sleep(1.5)
+        replica.kill()
+    await replica.boot(replicaof=f"{primary.host} 6379")
+    assert "unlisted_writes" in replica.log()
+    await replica.repeat("DBSIZE", "51")
+    assert b"kind=" not in replica.peek("INFO problems")
