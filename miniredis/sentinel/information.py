@@ -26,7 +26,7 @@ class Information:
         self.origin: bytes | None = None
         #: The replication ID with which its data has last been in step; it outlasts a restart.
         self.synced_id = b""
-        #: How far its files reach with that ID; 0 if it has been in step or written to since its start.
+        #: How far its files reach with that ID; 0 if its data has changed since its start.
         self.loaded_offset = 0
         self.keys = 0
         #: The replication ID before the present one, and the offsets of the first write after it and of the last one.

@@ -432,8 +432,9 @@ class Instance:
         return is_known and history == other_history and 1 < offset < other_offset
 
     def offset_beside(self, history: bytes) -> int:
-        """Its offset, or that of its files if they have this replication ID."""
-        return max(self.offset, self.loaded_offset if self.synced_id == history else 0)
+        """Its offset, or that of its files if they have this replication ID or that of the primary."""
+        is_comparable = self.primary is not None and self.synced_id in (history, self.primary.sync.replication_id)
+        return max(self.offset, self.loaded_offset if is_comparable else 0)
 
     def likely_offset(self) -> int:
         """Its offset; if a restart has lost that, as Redis's from a log, the last one that was seen."""

@@ -2514,3 +2514,30 @@ async def test_a_crash_during_the_first_base_after_a_full_sync_lists_nothing_onc
     assert "unlisted_writes" in replica.log()
     await replica.repeat("DBSIZE", "51")
     assert b"kind=" not in replica.peek("INFO problems")
+
+
+async def test_the_offset_of_files_does_not_hold_after_an_eviction(site):
+    primary, replica = await start_pair(site, **LOG)
+    await primary.run("MSET a 1 b 2", "WAIT 1 0")
+    await restart(replica, replicaof=None)
+    await replica.run("CONFIG SET maxmemory-policy allkeys-random maxmemory 1")
+    await replica.repeat("DBSIZE", "0")
+    assert replica.figure("replica_loaded_offset") == "0"
+
+
+async def test_the_log_of_a_replica_outranks_a_replica_that_has_missed_a_restart_of_the_primary(site):
+    primary, restarted = await start_pair(site, **LOG)
+    behind = await site.start_replica(primary)
+    await primary.run("SET a v", "WAIT 2 0")
+    sentinel = await site.start_sentinel(primary)
+    await cut_off(behind)
+    await restart(primary)
+    await primary.shows(30, connected_slaves="1")
+    await primary.run(f"SET later {'v' * 999}", "WAIT 1 0")
+    await site.until(lambda: "+reboot master" in sentinel.log(), 15)
+    await site.sleep(11)
+    primary.kill()
+    restarted.kill()
+    await restarted.boot(replicaof=f"{primary.host} 6379")
+    await sentinel.run("SENTINEL SET m down-after-milliseconds 2000")
+    assert await elected(site, restarted, behind) is restarted
