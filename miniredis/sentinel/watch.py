@@ -225,7 +225,7 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     for replica in instance.replicas.values():
         if not (replica.is_connected or replica.keys or replica.has_missed_keys):
             info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica will lack
-        if replica.has_missed_failover() and not instance.has_stored:
+        if not (replica.reached or replica.was_online or instance.has_stored):
             info_period_ms = min(info_period_ms, 1000)  # likewise the first stored write
     ping_period_ms = min(instance.settings.down_after_ms, timing["ping-period"])
     is_due = instance.kind != Role.SENTINEL and (not instance.info_ms or now_ms - instance.info_ms > info_period_ms)
@@ -377,7 +377,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     if instance is not watched:
         instance.histories = information.histories()
         instance.synced_id, instance.loaded_offset = information.synced_id, information.loaded_offset
-        instance.was_online |= information.synced_id != b"" and information.synced_id == watched.sync.replication_id
+        instance.was_online |= watched.sync.replication_id in {information.synced_id, *instance.histories} - {b""}
     is_holder = bool(information.histories() & watched.histories)
     if is_holder or information.origin in watched.origins - {b""}:
         watched.holders.add(address_text(instance.address.host, instance.address.port))
@@ -446,7 +446,7 @@ def _take_logged_writes(primary: Instance, information: Information) -> None:
         primary.logged_after = dict.fromkeys(primary.histories, MAX_OFFSET) | {history: primary.offsets[history]}
     if information.role != Role.PRIMARY or information.origin != primary.origin or information.lacks_data:
         primary.has_written = primary.has_stored = False  # it may have restarted without its files
-    primary.has_written |= has_grown
+    primary.has_written |= has_grown or information.has_written
     # A server that makes snapshots also saves when it stops.  That shows only if it restarts with its last history.
     has_reloaded = information.second_id == last_history
     primary.has_stored |= primary.has_written and (information.has_log or information.saves > 0 or has_reloaded)

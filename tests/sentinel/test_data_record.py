@@ -2541,3 +2541,22 @@ async def test_the_log_of_a_replica_outranks_a_replica_that_has_missed_a_restart
     await restarted.boot(replicaof=f"{primary.host} 6379")
     await sentinel.run("SENTINEL SET m down-after-milliseconds 2000")
     assert await elected(site, restarted, behind) is restarted
+
+
+@pytest.mark.parametrize("story", ["write", "no write"])
+async def test_a_primary_reports_the_writes_that_its_predecessor_lacks(site, story):
+    old, new = await start_pair(site, **LOG, repl_diskless_sync_delay=0)
+    await old.run("SET a v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(old)
+    await new.run("CONFIG SET repl-diskless-sync-delay 100")
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log(), 20)
+    sentinel.kill()
+    if story != "no write":
+        await new.run("SET a confirmed")
+    await sentinel.boot()
+    await old.boot(replicaof=f"{new.host} 6379")
+    await site.sleep(3)
+    new.kill()
+    await site.sleep(15)
+    assert old.is_primary == (story == "no write")
