@@ -13,7 +13,7 @@ from miniredis.cluster.first_write import FirstWrite
 from miniredis.cluster.ownership.held_slots import HeldSlots
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, parse_record, ranges_in, slots_of
 from miniredis.cluster.protocol.client_address import ClientAddress
-from miniredis.cluster.protocol.environment import Environment, Settings
+from miniredis.cluster.protocol.environment import NO_DATA_MS, Environment, Settings
 from miniredis.cluster.protocol.messages import DataSource, LastWrite
 from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
 from miniredis.cluster.protocol.ranges import mask_of, ranges_of
@@ -46,8 +46,6 @@ from miniredis.resp.replies import Push
 DROP_SLICE = 500
 #: The keys of one DEL if there are search indexes: removing a vector from its graph can take a millisecond.
 DOCUMENTS_AT_ONCE = 4
-#: The data age of a replica that has received no data of its primary.
-NO_DATA_MS = 1 << 40
 #: The connections of a process that ends close within this time of each other.
 CLOSING_MS = 500
 #: A node remembers this number of replication IDs without a write.

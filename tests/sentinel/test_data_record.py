@@ -2560,3 +2560,20 @@ async def test_a_primary_reports_the_writes_that_its_predecessor_lacks(site, sto
     new.kill()
     await site.sleep(15)
     assert old.is_primary == (story == "no write")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
+async def test_a_restarted_cluster_replica_does_not_stand_if_voters_know_that_it_lacks_writes(site, has_written):
+    _, _, old, new = await site.start_cluster(0, 0, 1, **LOG, cluster_replica_validity_factor=0)
+    await old.run("SET a v", "WAIT 1 0")
+    await site.sleep(1)  # its log now names its history
+    old.kill()
+    await elected(site, new)
+    if has_written:
+        await new.repeat("SET a confirmed")
+    await site.sleep(1)
+    new.kill()
+    await old.boot()
+    await site.sleep(20)
+    assert old.is_primary != has_written

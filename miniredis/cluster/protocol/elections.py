@@ -16,7 +16,7 @@ replication ID and a higher config epoch.  Less proves nothing: the ID also chan
 are imported, and the origin when a primary has lost its files.  An outdated replica stands only if most voters have
 heard from its primary that this replica has the last write.  So does one that has never synced with a primary of a
 higher epoch: that may be a Redis or a release 0.8, which tell no position.  With a validity factor of 0 they stand
-anyway, an outdated one after its siblings.
+anyway, an outdated one after its siblings; but not one that has only its files and is known to lack a write.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import Enum, StrEnum, auto
 
+from miniredis.cluster.protocol.environment import NO_DATA_MS
 from miniredis.cluster.protocol.messages import DataSource, Header, Position
 from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import slots_in
@@ -206,8 +207,7 @@ class Election:
         if not is_manual and world.is_empty_since_start() and self._leaves_it_to_siblings(now_ms, timeout_ms):
             return self._blocked_by(Obstacle.NO_KEYS)
         # The winner in a synchronous group fetches the writes that it lacks.
-        is_checked = settings.validity_factor and not is_manual and not world.is_synchronous()
-        if is_checked and self._may_lack_writes(primary):
+        if not (is_manual or world.is_synchronous()) and self._may_lack_writes(primary):
             return self._blocked_by(Obstacle.OUTDATED)
         if is_new:
             self._begin(now_ms, is_manual)
@@ -288,6 +288,9 @@ class Election:
         repeated = {each: each.repeated for each in (*view.primaries(), *primary.replicas)}
         words = {each: word for each, word in repeated.items() if word is not None and word.node_id == primary.id}
         words |= {} if primary.position is None else {primary: primary.position}
+        if not view.world.settings.validity_factor:
+            written = [word.source for word in words.values() if word.last_write.histories == (word.source.history,)]
+            return view.world.data_age_ms() == NO_DATA_MS and any(source.replaces(own) for source in written)
         is_unsynced = primary.config_epoch > own.epoch and not view.world.has_synced()
         is_outdated = any(word.source.replaces(own) for word in words.values()) or later_siblings(view, view.myself)
         if not (is_unsynced or is_outdated):

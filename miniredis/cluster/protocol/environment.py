@@ -13,6 +13,9 @@ from miniredis.cluster.protocol.client_address import SAME_AS_NODES, ClientAddre
 from miniredis.cluster.protocol.messages import DataSource, LastWrite
 from miniredis.cluster.protocol.node import ClusterNode, Link
 
+#: The data age of a replica that has not been in step since its start, or since it was a primary.
+NO_DATA_MS = 1 << 40
+
 
 @dataclass(slots=True)
 class Settings:
