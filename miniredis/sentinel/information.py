@@ -35,8 +35,10 @@ class Information:
         #: The writes since its last snapshot, the number of its snapshots, and whether it has an append-only file.
         self.changes = self.saves = 0
         self.has_log = self.is_loading = False
-        #: Whether it has had a write since its promotion.  Redis does not tell.
-        self.has_written = False
+        #: Whether it has files and a write since its promotion; None if it has started as a primary.  Redis: False.
+        self.keeps_writes: bool | None = False
+        #: Whether it has been the primary of a replica since it was last in step.
+        self.has_led = False
         self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
@@ -129,8 +131,10 @@ def read_information(text: bytes) -> Information:
             found.synced_id = value[:40]
         elif name == b"replica_loaded_offset":
             found.loaded_offset = _number(value)
-        elif name == b"primary_has_written":
-            found.has_written = value == b"1"
+        elif name == b"primary_keeps_writes":
+            found.keeps_writes = None if value == b"-1" else value == b"1"
+        elif name == b"replica_has_led":
+            found.has_led = value == b"1"
         elif name == b"replica_data_origin":
             found.origin = value[:40]
         elif name.startswith(b"db") and value.startswith(b"keys="):

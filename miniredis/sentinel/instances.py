@@ -280,6 +280,7 @@ class Instance:
         #: As in `Information`.
         self.synced_id = b""
         self.loaded_offset: int = 0
+        self.has_led = False
         #: Whether it has been a primary or linked to another server since it was last linked to its present primary.
         self.has_strayed = False
         #: As `Information.histories`.  Of a primary: all that it has had, also before restarts and failovers.
@@ -322,6 +323,8 @@ class Instance:
         self.logged_after: dict[bytes, int] = {}
         #: Of a primary: whether it was seen to get a write, and to keep files besides.
         self.has_written = self.has_stored = False
+        #: Of a primary: its last INFO has shown no write that its predecessor would delete.
+        self.keeps_no_writes = False
         self.is_over_limit = self.differs = False
         self.primary_changed_ms: int = now_ms
         #: The server outside of the group from which this sentinel has last ordered it back, and when.
@@ -408,7 +411,9 @@ class Instance:
         if self.primary is None or self.was_in_step or (self.sync.takes_part() and self.primary.sync.needed):
             return False
         if not (self.reached or self.was_online):
-            return self.primary.has_stored or self.lacks_earlier_writes
+            is_predecessor = self.has_led and self.follows_primary()  # its own record shows this, to any sentinel
+            may_be_behind = is_predecessor and not self.primary.keeps_no_writes
+            return self.primary.has_stored or self.lacks_earlier_writes or may_be_behind
         logged_after = self.primary.logged_after
         known = [(history, offset) for history, offset in self.offsets.items() if history in logged_after]
         # It is set back also at the very end of a history, if it had gone on to the next.

@@ -375,7 +375,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     if instance is watched or is_copy or (follows and information.primary_link_up):
         watched.histories |= information.histories()
     if instance is not watched:
-        instance.histories = information.histories()
+        instance.histories, instance.has_led = information.histories(), information.has_led
         instance.synced_id, instance.loaded_offset = information.synced_id, information.loaded_offset
         instance.was_online |= watched.sync.replication_id in {information.synced_id, *instance.histories} - {b""}
     is_holder = bool(information.histories() & watched.histories)
@@ -446,7 +446,8 @@ def _take_logged_writes(primary: Instance, information: Information) -> None:
         primary.logged_after = dict.fromkeys(primary.histories, MAX_OFFSET) | {history: primary.offsets[history]}
     if information.role != Role.PRIMARY or information.origin != primary.origin or information.lacks_data:
         primary.has_written = primary.has_stored = False  # it may have restarted without its files
-    primary.has_written |= has_grown or information.has_written
+    primary.has_written |= has_grown or information.keeps_writes is True
+    primary.keeps_no_writes = information.keeps_writes is False
     # A server that makes snapshots also saves when it stops.  That shows only if it restarts with its last history.
     has_reloaded = information.second_id == last_history
     primary.has_stored |= primary.has_written and (information.has_log or information.saves > 0 or has_reloaded)

@@ -81,7 +81,8 @@ OWN_FIELDS: Final = (
     "replica_has_strayed",
     "replica_data_replid",
     "replica_loaded_offset",
-    "primary_has_written",
+    "replica_has_led",
+    "primary_keeps_writes",
     "replica_has_synced",
     "replica_data_origin",
 )

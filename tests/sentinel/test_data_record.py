@@ -2577,3 +2577,31 @@ async def test_a_restarted_cluster_replica_does_not_stand_if_voters_know_that_it
     await old.boot()
     await site.sleep(20)
     assert old.is_primary != has_written
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("story", ["successor restarts", "sentinel restarts", "save points", "no files"])
+async def test_a_former_primary_is_promoted_only_if_its_successor_is_known_to_keep_no_write(site, story):
+    settings = {"save points": {"save": "3600 1"}, "no files": {}}.get(story, LOG)
+    old, new = await start_pair(site, **settings, repl_backlog_size=16384)
+    await old.run("SET a v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(old)
+    await old.run("SAVE")
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log(), 20)
+    await new.run("CONFIG SET repl-diskless-sync-delay 100", *[f"SET later {'v' * 99999}"] * 3)
+    if story == "successor restarts":
+        sentinel.kill()
+        await restart(new, replicaof=None, repl_diskless_sync_delay=100)
+        await sentinel.boot()
+    await old.boot(replicaof=f"{new.host} 6379")
+    await site.sleep(3)
+    new.kill()
+    if story == "sentinel restarts":
+        sentinel.kill()
+        await sentinel.boot()
+    await site.sleep(15)
+    assert old.is_primary == (story == "no files")
+    if not old.is_primary:
+        await sentinel.repeat("SENTINEL FAILOVER m")
+        await old.shows(20, role="master")
