@@ -16,7 +16,7 @@ replication ID and a higher config epoch.  Less proves nothing: the ID also chan
 are imported, and the origin when a primary has lost its files.  An outdated replica stands only if most voters have
 heard from its primary that this replica has the last write.  So does one that has never synced with a primary of a
 higher epoch: that may be a Redis or a release 0.8, which tell no position.  With a validity factor of 0 they stand
-anyway, an outdated one after its siblings; but not one that has only its files and is known to lack a write.
+anyway, an outdated one after its siblings; but not one that has only its files, of a history before the last write.
 """
 
 from __future__ import annotations
@@ -289,7 +289,7 @@ class Election:
         words = {each: word for each, word in repeated.items() if word is not None and word.node_id == primary.id}
         words |= {} if primary.position is None else {primary: primary.position}
         if not view.world.settings.validity_factor:
-            written = [word.source for word in words.values() if word.last_write.histories == (word.source.history,)]
+            written = [word.source for word in words.values() if own.history not in word.last_write.histories]
             return view.world.data_age_ms() == NO_DATA_MS and any(source.replaces(own) for source in written)
         is_unsynced = primary.config_epoch > own.epoch and not view.world.has_synced()
         is_outdated = any(word.source.replaces(own) for word in words.values()) or later_siblings(view, view.myself)
