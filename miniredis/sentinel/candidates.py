@@ -26,7 +26,7 @@ class Objection(StrEnum):
     LOADING = "It is loading its data"
     NO_DATA = "It has never had the data, or has other data now"
     NO_KEYS = "It has no keys and has not been in step, while another server may have keys"
-    LOST_WRITES = "It lacks writes that the primary may have stored: it missed a failover, or has older files"
+    LOST_WRITES = "It lacks writes that the primary may keep: it missed a failover, or has an older snapshot or log"
 
 
 #: Such a replica would delete data that the other servers have.

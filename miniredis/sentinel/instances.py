@@ -323,6 +323,10 @@ class Instance:
         self.logged_after: dict[bytes, int] = {}
         #: Of a primary: whether it was seen to get a write, and to keep files besides.
         self.has_written = self.has_stored = False
+        #: Of a primary: whether it has reported a write since its promotion, and keeps files.
+        self.has_told_write = False
+        #: Of a primary: the replication IDs that it has shown since the last failover.
+        self.own_ids: set[bytes] = set()
         #: Of a primary: its last INFO has shown no write that its predecessor would delete.
         self.keeps_no_writes = False
         self.is_over_limit = self.differs = False
@@ -413,6 +417,8 @@ class Instance:
         if not (self.reached or self.was_online):
             is_predecessor = self.has_led and self.follows_primary()  # its own record shows this, to any sentinel
             may_be_behind = is_predecessor and not self.primary.keeps_no_writes
+            # Without a record, a replica may have been in step before this sentinel started.
+            may_be_behind |= self.primary.has_told_write and (self.origin is not None or self.is_inherited)
             return self.primary.has_stored or self.lacks_earlier_writes or may_be_behind
         logged_after = self.primary.logged_after
         known = [(history, offset) for history, offset in self.offsets.items() if history in logged_after]

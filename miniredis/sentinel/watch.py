@@ -225,7 +225,7 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     for replica in instance.replicas.values():
         if not (replica.is_connected or replica.keys or replica.has_missed_keys):
             info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica will lack
-        if not (replica.reached or replica.was_online or instance.has_stored):
+        if not (replica.reached or replica.was_online or instance.has_stored or instance.has_told_write):
             info_period_ms = min(info_period_ms, 1000)  # likewise the first stored write
     ping_period_ms = min(instance.settings.down_after_ms, timing["ping-period"])
     is_due = instance.kind != Role.SENTINEL and (not instance.info_ms or now_ms - instance.info_ms > info_period_ms)
@@ -377,7 +377,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     if instance is not watched:
         instance.histories, instance.has_led = information.histories(), information.has_led
         instance.synced_id, instance.loaded_offset = information.synced_id, information.loaded_offset
-        instance.was_online |= watched.sync.replication_id in {information.synced_id, *instance.histories} - {b""}
+        instance.was_online |= bool(watched.own_ids & {information.synced_id, *instance.histories} - {b""})
     is_holder = bool(information.histories() & watched.histories)
     if is_holder or information.origin in watched.origins - {b""}:
         watched.holders.add(address_text(instance.address.host, instance.address.port))
@@ -445,8 +445,11 @@ def _take_logged_writes(primary: Instance, information: Information) -> None:
     elif has_grown:
         primary.logged_after = dict.fromkeys(primary.histories, MAX_OFFSET) | {history: primary.offsets[history]}
     if information.role != Role.PRIMARY or information.origin != primary.origin or information.lacks_data:
-        primary.has_written = primary.has_stored = False  # it may have restarted without its files
-    primary.has_written |= has_grown or information.keeps_writes is True
+        # It may have restarted without its files.
+        primary.has_written = primary.has_stored = primary.has_told_write = False
+    primary.has_written |= has_grown
+    primary.has_told_write |= information.keeps_writes is True and (information.has_log or information.saves > 0)
+    primary.own_ids.add(history)
     primary.keeps_no_writes = information.keeps_writes is False
     # A server that makes snapshots also saves when it stops.  That shows only if it restarts with its last history.
     has_reloaded = information.second_id == last_history

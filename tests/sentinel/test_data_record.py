@@ -2563,8 +2563,9 @@ async def test_a_primary_reports_the_writes_that_its_predecessor_lacks(site, sto
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
-async def test_a_restarted_cluster_replica_does_not_stand_if_voters_know_that_it_lacks_writes(site, has_written):
+@pytest.mark.parametrize("story", ["write", "write and restart", "idle"])
+async def test_a_restarted_cluster_replica_does_not_stand_if_voters_know_that_it_lacks_writes(site, story):
+    has_written = "write" in story
     _, _, old, new = await site.start_cluster(0, 0, 1, **LOG, cluster_replica_validity_factor=0)
     await old.run("SET a v", "WAIT 1 0")
     await site.sleep(1)  # its log now names its history
@@ -2572,6 +2573,9 @@ async def test_a_restarted_cluster_replica_does_not_stand_if_voters_know_that_it
     await elected(site, new)
     if has_written:
         await new.repeat("SET a confirmed")
+    if "restart" in story:
+        await restart(new)
+        await site.sleep(4)
     await site.sleep(1)
     new.kill()
     await old.boot()
@@ -2605,3 +2609,32 @@ async def test_a_former_primary_is_promoted_only_if_its_successor_is_known_to_ke
     if not old.is_primary:
         await sentinel.repeat("SENTINEL FAILOVER m")
         await old.shows(20, role="master")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("story", ["primary restarts", "replica without a record"])
+async def test_a_complete_replica_counts_although_the_sentinel_has_restarted_while_it_was_down(site, story):
+    old, new = await start_pair(site, **LOG)
+    sentinel = await site.start_sentinel(old)
+    old.kill()
+    await site.until(lambda: "+switch-master" in sentinel.log(), 20)
+    await old.boot(replicaof=f"{new.host} 6379")
+    await old.shows(30, master_link_status="up")
+    await new.run("SET k v", "WAIT 1 0")
+    await site.sleep(1)
+    await old.stop()
+    sentinel.kill()
+    await sentinel.boot()
+    await site.sleep(2)
+    if story == "primary restarts":
+        await restart(new, replicaof=None)
+        await site.sleep(2)
+    new.kill()
+
+    def as_of_redis(text):
+        return read_information(re.sub(rb"replica_(data|has|loaded)_.*\n", b"", text))
+
+    reader = read_information if story == "primary restarts" else as_of_redis
+    with patch("miniredis.sentinel.watch.read_information", reader):
+        await old.boot()
+        await old.shows(30, role="master")
