@@ -189,7 +189,8 @@ class PrimaryLink(PrimaryConnection):
         session.replays_newer_redis = self.follows_newer_redis
         databases = self.engine.keyspace.databases
         session.context.db = databases[self.db_index if self.db_index < len(databases) else 0]
-        self.stream = PrimaryStream(self.engine, session, self.history.offset(), self.history.write, self._take_request)
+        history = self.history
+        self.stream = PrimaryStream(self.engine, session, history.offset(), history.pass_on, self._take_request)
         self.stream.may_differ, self.stream.on_torn = self.may_differ, self.on_torn
         self.handshake = None
         self._enter(LinkState.CONNECTED)

@@ -37,6 +37,8 @@ class Information:
         self.has_log = self.is_loading = False
         #: Whether it has files and a write since its promotion; None if it has started as a primary.  Redis: False.
         self.keeps_writes: bool | None = False
+        #: An offset just before its last write under the present ID; -1 without one, None if it does not tell.
+        self.written_after: int | None = None
         #: Whether it has been the primary of a replica since it was last in step.
         self.has_led = False
         self.sync = SyncFacts()
@@ -71,7 +73,8 @@ class Information:
     def offsets(self) -> dict[bytes, int]:
         """How far its data reaches in each of its replication IDs."""
         earlier = {self.second_id: self.second_offset - 1} if self.second_offset > 0 else {}
-        return earlier | {self.sync.replication_id: self.own_offset}
+        loaded = {self.synced_id: self.loaded_offset} if self.loaded_offset else {}
+        return loaded | earlier | {self.sync.replication_id: self.own_offset}
 
     def was_in_step(self) -> bool:
         """Whether its data has come over its present link.  Redis reports -1 for a link that has never been up."""
@@ -133,6 +136,8 @@ def read_information(text: bytes) -> Information:
             found.loaded_offset = _number(value)
         elif name == b"primary_keeps_writes":
             found.keeps_writes = None if value == b"-1" else value == b"1"
+        elif name == b"primary_written_after":
+            found.written_after = _number(value)
         elif name == b"replica_has_led":
             found.has_led = value == b"1"
         elif name == b"replica_data_origin":

@@ -83,6 +83,7 @@ OWN_FIELDS: Final = (
     "replica_loaded_offset",
     "replica_has_led",
     "primary_keeps_writes",
+    "primary_written_after",
     "replica_has_synced",
     "replica_data_origin",
 )
