@@ -75,7 +75,7 @@ VOTE_MISSING: Final = ProblemKind("cluster_vote_missing", "INFO problems on that
 OBSTACLES: Final = {
     Obstacle.DATA_AGE: "The data of this replica is older than cluster-replica-validity-factor allows.",
     Obstacle.NO_KEYS: "This replica has no keys since its start, and waits for another one that may have keys.",
-    Obstacle.OUTDATED: "This replica has missed a failover, and may lack writes.",
+    Obstacle.OUTDATED: "This replica has missed a failover or has been away, and may lack writes.",
     Obstacle.WAITING_DELAY: "This replica lets its siblings stand first.",
     Obstacle.WAITING_MEMBERS: "Too many members of its min-sync-replicas group are missing.",
 }

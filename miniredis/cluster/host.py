@@ -279,9 +279,10 @@ class EngineEnvironment(Environment):
             return
         last, history = self._last_write, self.history()
         if self._writes != self.engine.effects.dirty:
-            self._writes, self._last_write = self.engine.effects.dirty, LastWrite((history,), self.offset())
+            self._writes = self.engine.effects.dirty
+            self._last_write = LastWrite((history,), self.offset(), replication.written_after() + 1)
         elif history not in last.histories:
-            self._last_write = LastWrite((*last.histories, history)[-MAX_HISTORIES:], last.offset)
+            self._last_write = LastWrite((*last.histories, history)[-MAX_HISTORIES:], last.offset, last.start)
         if view.is_up if view.myself.is_primary else replication.is_link_up():
             replication.data_source, replication.data_epoch = self.history(), view.myself.head().config_epoch
 

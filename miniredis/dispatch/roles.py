@@ -106,6 +106,10 @@ class Replication:
         """Whether this server, in any role, has never had the replicated data.  No automatic failover chooses it."""
         raise NotImplementedError
 
+    def written_after(self) -> int:
+        """An offset just before the last write under the present replication ID; -1 without such a write."""
+        return -1
+
     def has_uncounted_writes(self) -> bool:
         """Whether this server has had a write without a backlog, which its offset therefore does not show."""
         return False

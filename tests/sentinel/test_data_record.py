@@ -1707,6 +1707,8 @@ async def test_a_cluster_replica_that_has_missed_a_failover_and_a_failback_goes_
     for each in (stale, first):
         each.kill()
     await second.boot()
+    await site.sleep(5)
+    await second.run("CLUSTER FAILOVER FORCE")  # it lacks the long value
     await elected(site, second)
     await first.boot()
     await second.repeat("SET a confirmed")
@@ -2572,10 +2574,10 @@ async def test_a_primary_reports_the_writes_that_its_predecessor_lacks(site, sto
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("story", ["write", "write and restart", "idle"])
+@pytest.mark.parametrize("story", ["write", "write and restart", "write and new voters", "idle"])
 async def test_a_restarted_cluster_replica_does_not_stand_if_voters_know_that_it_lacks_writes(site, story):
     has_written = "write" in story
-    _, _, old, new = await site.start_cluster(0, 0, 1, **LOG, cluster_replica_validity_factor=0)
+    *voters, old, new = await site.start_cluster(0, 0, 1, **LOG, cluster_replica_validity_factor=0)
     await old.run("SET a v", "WAIT 1 0")
     await site.sleep(1)  # its log now names its history
     old.kill()
@@ -2587,9 +2589,32 @@ async def test_a_restarted_cluster_replica_does_not_stand_if_voters_know_that_it
         await site.sleep(4)
     await site.sleep(1)
     new.kill()
+    for voter in voters if "voters" in story else []:
+        await restart(voter)
     await old.boot()
     await site.sleep(20)
     assert old.is_primary != has_written
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+@pytest.mark.parametrize("write_after_s", [0, 5, None])
+async def test_a_restarted_cluster_replica_does_not_stand_if_it_has_missed_a_write(site, files, write_after_s):
+    settings, command = FILES[files]
+    _, _, primary, replica = await site.start_cluster(0, 0, 1, **settings, cluster_replica_validity_factor=0)
+    for _ in range(2):
+        await site.sleep(11)  # pings raise the offset, but are not logged
+        await primary.run("INCR a", "WAIT 1 0")
+    await replica.run(command)
+    replica.kill()
+    if write_after_s is not None:
+        await site.sleep(write_after_s)
+        await primary.run("INCR a")
+    await site.sleep(1)
+    primary.kill()
+    await replica.boot()
+    await site.sleep(20)
+    assert replica.is_primary == (write_after_s is None)
 
 
 @pytest.mark.medium

@@ -56,7 +56,7 @@ _BODY_WORDS: Final = {
     b"FAILOVER": 0,
     b"UPDATE": 3,
     b"PUBLISH": 3,
-    b"POSITION": 7,
+    b"POSITION": 8,
 }
 
 
@@ -232,7 +232,9 @@ def encode(message: Message) -> list[bytes]:
         case Position(node_id=node_id, source=source, may_stand=may_stand, last_write=last):
             body = b"%s %s %d %d" % (_text(source.origin), _text(source.history), source.epoch, may_stand)
             listed = b",".join(map(_text, last.histories)) or b"-"
-            return [b"%s POSITION %s %s %s %s %d" % (VERSION, header, node_id, body, listed, last.offset)]
+            return [
+                b"%s POSITION %s %s %s %s %d %d" % (VERSION, header, node_id, body, listed, last.offset, last.start)
+            ]
         case Publish():
             return _published(header, message)
 
@@ -328,7 +330,8 @@ class Decoder:
             return Update(header, _read_id(rest[0]), _read_number(rest[1]), _read_slots(rest[2]))
         if kind == b"POSITION":
             source = DataSource(_read_text(rest[1]), _read_text(rest[2]), _read_number(rest[3]))
-            last = LastWrite(tuple(filter(None, map(_read_text, rest[5].split(b",")))), _read_number(rest[6]))
+            histories = tuple(filter(None, map(_read_text, rest[5].split(b","))))
+            last = LastWrite(histories, _read_number(rest[6]), _read_number(rest[7]))
             return Position(header, _read_id(rest[0]), source, bool(_read_number(rest[4], 1)), last)
         return self._read_piece(header, rest, is_known)
 

@@ -16,7 +16,7 @@ replication ID and a higher config epoch.  Less proves nothing: the ID also chan
 are imported, and the origin when a primary has lost its files.  An outdated replica stands only if most voters have
 heard from its primary that this replica has the last write.  So does one that has never synced with a primary of a
 higher epoch: that may be a Redis or a release 0.8, which tell no position.  With a validity factor of 0 they stand
-anyway, an outdated one after its siblings; but not one that has only its files, of a history before the last write.
+anyway, an outdated one after its siblings; but not one that has only its files, if these lack a known write.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from enum import Enum, StrEnum, auto
 
 from miniredis.cluster.protocol.environment import NO_DATA_MS
 from miniredis.cluster.protocol.messages import DataSource, Header, Position
-from miniredis.cluster.protocol.node import FAIL, NOFAILOVER, PFAIL, ClusterNode
+from miniredis.cluster.protocol.node import NOFAILOVER, ClusterNode
 from miniredis.cluster.protocol.ranges import slots_in
 from miniredis.cluster.protocol.view import ClusterView
 
@@ -66,7 +66,7 @@ class Obstacle(StrEnum):
     DATA_AGE = "data age"
     NO_DATA = "this replica has never had the data of its primary"
     NO_KEYS = "this replica has started without keys, and another one may have some"
-    OUTDATED = "this replica has missed a failover and may lack writes"
+    OUTDATED = "this replica has missed a failover or has been away, and may lack writes"
     UNFIT = "the data of this replica must not become that of a primary"
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
@@ -289,8 +289,7 @@ class Election:
         words = {each: word for each, word in repeated.items() if word is not None and word.node_id == primary.id}
         words |= {} if primary.position is None else {primary: primary.position}
         if not view.world.settings.validity_factor:
-            written = [word.source for word in words.values() if own.history not in word.last_write.histories]
-            return view.world.data_age_ms() == NO_DATA_MS and any(source.replaces(own) for source in written)
+            return view.world.data_age_ms() == NO_DATA_MS and self._files_lack_writes(primary, list(words.values()))
         is_unsynced = primary.config_epoch > own.epoch and not view.world.has_synced()
         is_outdated = any(word.source.replaces(own) for word in words.values()) or later_siblings(view, view.myself)
         if not (is_unsynced or is_outdated):
@@ -299,6 +298,18 @@ class Election:
         if not all(word.last_write.is_within(own.history, view.world.offset()) for word in later.values()):
             return True
         return sum(each.is_primary and each is not primary for each in later) < view.quorum()
+
+    def _files_lack_writes(self, primary: ClusterNode, words: list[Position]) -> bool:
+        """Whether a word shows a write that our files lack.  Without any word, a missed failover must do."""
+        own, offset = self.view.world.data_source(), self.view.world.offset()
+        if not own.history:
+            return False
+        for word in words:
+            if word.source.replaces(own) and own.history not in word.last_write.histories:
+                return True
+            if word.source.origin == own.origin and word.last_write.is_beyond(own.history, offset):
+                return True
+        return not words and primary.config_epoch > own.epoch
 
     def _is_outdated(self, node: ClusterNode) -> bool:
         later = [each for each in later_siblings(self.view, node) if not each.flags & NOFAILOVER]
@@ -316,4 +327,4 @@ class Election:
 
 
 def _can_stand(node: ClusterNode) -> bool:
-    return not node.flags & (PFAIL | FAIL | NOFAILOVER) and node.link is not None and node.link.is_up
+    return node.is_reachable() and not node.flags & NOFAILOVER

@@ -148,6 +148,11 @@ class LastWrite:
     #: The replication ID of that write, and those that the data has had since.
     histories: tuple[bytes, ...] = ()
     offset: int = 0  # up to a tick after that write, so it may include a ping
+    start: int = 0  # of its first byte, or a little earlier; 0: unknown
+
+    def is_beyond(self, history: bytes, offset: int) -> bool:
+        """Whether a copy at this place surely lacks the write.  Offsets continue from one history to the next."""
+        return history not in self.histories[1:] and offset < self.start
 
     def is_within(self, history: bytes, offset: int) -> bool:
         """Whether a copy at this place has the write."""

@@ -217,6 +217,9 @@ class ClusterNode:
         """b"redis" or b"valkey" if its frames have shown that; else empty."""
         return self.link.server_kind() if self.link is not None else b""
 
+    def is_reachable(self) -> bool:
+        return not self.flags & (PFAIL | FAIL) and self.link is not None and self.link.is_up
+
     def working_replicas(self) -> int:
         return sum(1 for replica in self.replicas if not replica.has_failed)
 

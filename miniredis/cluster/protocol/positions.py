@@ -2,7 +2,8 @@
 
 - The nodes of a shard answer each ping of one of its replicas with their position.
 - A primary also tells all other nodes: on each new link, and at once when its position changes.  That happens at a new
-  replication ID or epoch, and at the first write afterwards.  It tells a replica for which it pauses its writes.
+  replication ID or epoch, and at the first write afterwards; also when a replica goes, and at the first write that this
+  one misses.  It tells a replica for which it pauses its writes.
 - Any node repeats the last position of a silent primary to the replicas of that primary.  The last word that a replica
   has got from that primary itself may be old.
 """
@@ -24,15 +25,25 @@ class Positions:
         self._view = sender.view
         #: What this primary has last told all nodes.
         self._announced: tuple[DataSource, tuple[bytes, ...]] = (DataSource(), ())
+        #: The replicas of this primary that are away, with its offset when they went; -1 once they have missed a write.
+        self._absent: dict[bytes, int] = {}
 
     def announce_change(self) -> None:
         """This does not wait for pings, since this primary may die before them."""
         world = self._view.world
         present = (world.data_source(), world.last_write().histories) if self._view.myself.is_primary else None
-        if present is not None and present != self._announced:
+        if present is not None and (self._note_absences() or present != self._announced):
             for node in self._view.peers():
                 self.tell(node)
         self._announced = present or (DataSource(), ())
+
+    def _note_absences(self) -> bool:
+        """Whether a replica has gone or returned, or has missed its first write."""
+        world, before = self._view.world, self._absent
+        gone = [each.id for each in self._view.myself.replicas if not each.is_reachable()]
+        left_at = {each: before.get(each, world.offset()) for each in gone}
+        self._absent = {each: -1 if offset < world.last_write().start else offset for each, offset in left_at.items()}
+        return self._absent != before
 
     def tell(self, node: ClusterNode) -> None:
         if node.reads_positions:

@@ -112,7 +112,7 @@ def test_published_messages_are_encoded_in_parts_and_joined(channel: bytes, payl
 @pytest.mark.parametrize(
     "message",
     [
-        Position(HEADER, OTHER, DataSource(b"ab", OTHER, 7), True, LastWrite((b"a" * 40, OTHER), 9)),
+        Position(HEADER, OTHER, DataSource(b"ab", OTHER, 7), True, LastWrite((b"a" * 40, OTHER), 9, 5)),
         Position(HEADER, OTHER, DataSource(), False),
         Fail(HEADER, OTHER),
         VoteRequest(HEADER),
