@@ -419,8 +419,9 @@ class Instance:
         is_other = self.origin and write.origin and self.origin != write.origin
         if is_other and not self.has_other_origin(is_sure=False):
             return False  # the primary has lost that data, and this may be the only copy
-        positions = self._positions({*primary.histories, *write.histories, self.synced_id})
-        return write.is_missing_at(positions, primary.histories)
+        if self.has_led and not self.reached and set(write.histories()).isdisjoint(self.offsets):
+            return True  # its offset counts what it has had as a primary before the sentinel knew of it
+        return write.is_missing_at(self._positions({*primary.histories, *write.histories(), self.synced_id}))
 
     def _positions(self, histories: set[bytes]) -> list[Position]:
         """How far its data reaches at most.  A Redis that has restarted from a log does not tell."""
@@ -434,7 +435,7 @@ class Instance:
         primary = self.primary
         if primary is None or self.left_at is None:
             return not (self.is_connected and self.primary_link_up)
-        return primary.stored_write is None or not primary.stored_write.is_missing_at([self.left_at], primary.histories)
+        return primary.stored_write is None or not primary.stored_write.is_missing_at([self.left_at])
 
     def position(self) -> Position:
         """The replication ID and the offset of its data."""

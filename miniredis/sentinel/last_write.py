@@ -11,30 +11,37 @@ from typing import Final
 
 #: A replication ID, and an offset in it.
 Position = tuple[bytes, int]
-#: A primary that begins more histories than this without a write is taken to have had none.
-MAX_HISTORIES: Final = 64
+#: So many replication IDs are kept from before a write, and from after it.
+MAX_HISTORIES: Final = 16
 
 
 @dataclass(frozen=True)
 class LastWrite:
-    #: The replication ID of the write, and those that the data has had since.
-    histories: tuple[bytes, ...]
-    #: The write begins at this offset of the first of them, or later.
+    #: The replication ID of the write, and the offset just before it.
+    history: bytes
     offset: int
     #: The origin of the data; empty if it has none.
     origin: bytes
+    #: The IDs that the data had before the write, and those that it has had since.
+    older: tuple[bytes, ...] = ()
+    later: tuple[bytes, ...] = ()
 
-    def is_missing_at(self, positions: list[Position], known: set[bytes]) -> bool:
+    def histories(self) -> tuple[bytes, ...]:
+        return *self.older, self.history, *self.later
+
+    def is_missing_at(self, positions: list[Position]) -> bool:
         """Whether a server lacks the write.  It has a position in each of its histories.
 
-        Of the `known` IDs of the primary, all others are older than the write.  An unknown one may be older or later;
-        its offset tells, since offsets continue from one history to the next.
+        An unknown ID may be older or later.  Its offset tells, since offsets continue from one history to the next.
         """
-        older, later = known - set(self.histories), self.histories[1:]
-        lacking = [each in older or (each not in later and offset <= self.offset) for each, offset in positions]
-        return len(lacking) > 0 and all(lacking)
+        lacks = [each in self.older or (each not in self.later and offset <= self.offset) for each, offset in positions]
+        return len(lacks) > 0 and all(lacks)
 
-    def continued_in(self, history: bytes) -> LastWrite | None:
-        if history in self.histories:
-            return self
-        return replace(self, histories=(*self.histories, history)) if len(self.histories) < MAX_HISTORIES else None
+    def after(self, histories: list[bytes]) -> LastWrite:
+        """This write, with the IDs that were known before it.  The latest come last."""
+        older = dict.fromkeys(each for each in reversed(histories) if each != self.history)
+        return replace(self, older=tuple(reversed(older))[-MAX_HISTORIES:])
+
+    def continued_in(self, history: bytes) -> LastWrite:
+        is_known = history == self.history or history in self.later
+        return self if is_known else replace(self, later=(*self.later, history)[-MAX_HISTORIES:])

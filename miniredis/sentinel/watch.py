@@ -450,16 +450,16 @@ def _take_writes(sentinel: Sentinel, primary: Instance, information: Information
     if information.is_loading:
         return
     earlier, stored = (_kept(each, primary, information) for each in (primary.last_write, primary.stored_write))
-    last = _new_write(primary, information) or earlier
+    last = _new_write(primary, information, earlier) or earlier
     is_restart = information.sync.replication_id not in primary.offsets and information.second_id in primary.offsets
     if information.has_log or (information.saves and not information.changes):
         stored = last
     elif information.saves > primary.saves or is_restart:
         stored = earlier or stored
-    if last is not None and information.saves and (stored is None or stored.histories != last.histories):
+    if last is not None and information.saves and (stored is None or stored.history != last.history):
         stored = replace(last, offset=min(last.offset, max(information.second_offset, 0) - 1))
     is_news = stored != primary.stored_write
-    is_other_history = (stored and stored.histories) != (primary.stored_write and primary.stored_write.histories)
+    is_other_history = (stored and stored.histories()) != (primary.stored_write and primary.stored_write.histories())
     must_save = is_other_history or (is_news and any(each.may_miss_next_write() for each in primary.replicas.values()))
     primary.last_write, primary.stored_write = last, stored
     primary.changes, primary.saves = information.changes, information.saves
@@ -475,19 +475,21 @@ def _kept(write: LastWrite | None, primary: Instance, information: Information) 
     if write.origin and information.origin and write.origin != information.origin:
         return None
     history = information.sync.replication_id
-    past = [each for each in information.offsets().items() if each[0] in {*primary.histories, *write.histories}]
-    is_lost = history not in write.histories and write.is_missing_at(past, primary.histories)
+    past = [each for each in information.offsets().items() if each[0] in write.histories()]
+    is_lost = write.is_missing_at(past) and history not in (write.history, *write.later)
     return None if is_lost else write.continued_in(history)
 
 
-def _new_write(primary: Instance, information: Information) -> LastWrite | None:
+def _new_write(primary: Instance, information: Information, earlier: LastWrite | None) -> LastWrite | None:
     """Other servers show a write since the last INFO by their counts.  A snapshot resets one, and keys may expire."""
     history, offset = information.sync.replication_id, information.written_after
     if offset is None:
         has_grown = information.changes > primary.changes or information.keys > (primary.keys or 0)
         offset = primary.offsets.get(history, -1) if has_grown else -1
-    is_known = offset >= 0 and information.role == Role.PRIMARY
-    return LastWrite((history,), offset, information.origin or b"") if is_known else None
+    if offset < 0 or information.role != Role.PRIMARY:
+        return None
+    known = [*sorted(primary.histories), *(earlier.histories() if earlier else [])]
+    return LastWrite(history, offset, information.origin or b"").after(known)
 
 
 def _take_replication(instance: Instance, information: Information, now_ms: int) -> None:
