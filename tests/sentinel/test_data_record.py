@@ -2599,7 +2599,10 @@ async def test_a_restarted_cluster_replica_does_not_stand_if_voters_know_that_it
 @pytest.mark.medium
 @pytest.mark.parametrize("files", ["snapshot", "log"])
 @pytest.mark.parametrize("write_after_s", [0, 5, None])
-async def test_a_restarted_cluster_replica_does_not_stand_if_it_has_missed_a_write(site, files, write_after_s):
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_a_restarted_cluster_replica_does_not_stand_if_it_has_missed_a_write(
+    site, files, write_after_s, restarts
+):
     settings, command = FILES[files]
     _, _, primary, replica = await site.start_cluster(0, 0, 1, **settings, cluster_replica_validity_factor=0)
     for _ in range(2):
@@ -2610,7 +2613,9 @@ async def test_a_restarted_cluster_replica_does_not_stand_if_it_has_missed_a_wri
     if write_after_s is not None:
         await site.sleep(write_after_s)
         await primary.run("INCR a")
-    await site.sleep(1)
+    if restarts:
+        await restart(primary, command)
+    await site.sleep(4)
     primary.kill()
     await replica.boot()
     await site.sleep(20)

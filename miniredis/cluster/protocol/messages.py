@@ -5,7 +5,7 @@ Ages are relative (milliseconds ago), since clocks differ.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from typing import Final
 
@@ -168,6 +168,14 @@ class Position:
     source: DataSource
     may_stand: bool  # nothing is known that keeps it from an election
     last_write: LastWrite = LastWrite()
+
+    def following(self, earlier: Position | None) -> Position:
+        """A restart makes a node forget where its last write began.  What it has told holds if it still has that."""
+        last = self.last_write
+        if last.start or earlier is None or earlier.source.origin != self.source.origin:
+            return self
+        start = earlier.last_write.start
+        return replace(self, last_write=replace(last, start=start)) if start <= last.offset else self
 
 
 Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover | Position

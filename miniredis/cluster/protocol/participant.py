@@ -124,7 +124,7 @@ class Participant(Heartbeats):
                     self.ping(sender)
                     self.positions.tell(sender)
             case Position(node_id=sender.id):
-                sender.position = message
+                sender.position = message.following(sender.position)
             case Position():
                 sender.repeated = message
 
