@@ -389,6 +389,22 @@ async def test_a_replica_with_imported_keys_is_no_copy_of_their_dead_owner(site)
     assert await replica.run("FT.SEARCH i word") == [0]
 
 
+@pytest.mark.parametrize("has_files", [False, True])
+async def test_a_replica_that_serves_no_stale_data_is_waited_for_only_if_it_has_a_copy(site, has_files):
+    settings = {"cluster_require_full_coverage": "no", "replica_serve_stale_data": "no"}
+    node, dead, replica = await site.start_cluster(0, 1, **settings, appendonly="yes" if has_files else "no")
+    await node.repeat(CREATE_INDEX)
+    await node.run("HSET b t word")
+    await dead.run("HSET a t word", "WAIT 1 0")
+    await site.sleep(1)
+    for each in (dead, replica):
+        each.kill()
+    await replica.boot()
+    await site.sleep(5)
+    reply = await node.reply("FT.SEARCH i word NOCONTENT", within_s=20)
+    assert "CLUSTERDOWN" in str(reply) if has_files else reply == [1, b"b"]
+
+
 async def test_a_search_fails_at_once_if_only_the_replica_of_a_dead_primary_has_keys_without_an_owner(site):
     node, owner, replica = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
     await node.repeat(CREATE_INDEX)
