@@ -414,7 +414,7 @@ class Instance:
         if self.has_led and self.follows_primary() and not (primary.keeps_no_writes or self.reached):
             return True
         write = primary.stored_write
-        if write is None:
+        if write is None or (self.keys == primary.keys == 0 and not primary.is_loading):
             return False
         is_other = self.origin and write.origin and self.origin != write.origin
         if is_other and not self.has_other_origin(is_sure=False):

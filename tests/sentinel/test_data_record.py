@@ -2728,3 +2728,15 @@ async def test_a_restarted_replica_does_not_replace_a_later_snapshot_of_the_prim
     await restart(replica)
     await site.sleep(20)
     assert replica.is_primary == (newer == "replica")
+
+
+async def test_a_restarted_replica_is_promoted_if_the_queue_that_it_has_missed_is_empty_again(site):
+    primary, replica = await start_pair(site, **LOG)
+    await site.start_sentinel(primary)
+    await site.sleep(3)
+    await replica.stop()
+    await primary.run("RPUSH queue job", "LPOP queue")
+    await site.sleep(3)
+    primary.kill()
+    await replica.boot()
+    await replica.shows(20, role="master")
