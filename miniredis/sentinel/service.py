@@ -188,10 +188,11 @@ class SentinelService(Service):
 
     def _connect(self, channel: TcpChannel, instance: Instance) -> None:
         words = self.engine.config.words("bind")
-        # As in Redis: a single address in `bind` is also the source address of outgoing connections.
+        # Others learn our address from the connection, so its source must be one at which we listen.
         source = words[0].decode() if len(words) == 1 and words[0] not in (b"*", b"0.0.0.0", b"::") else ""
+        source = self.engine.config.string("bind-source-addr") or source.removeprefix("-")
         host, port = instance.address.host, instance.address.port
-        channel.connect(self.reactor, host, port, CONNECT_TIMEOUT_S, self.wrap, source.removeprefix("-"))
+        channel.connect(self.reactor, host, port, CONNECT_TIMEOUT_S, self.wrap, source)
 
     def _opening(self, instance: Instance, purpose: bytes) -> list[list[bytes]]:
         """The first commands of a connection: AUTH and CLIENT SETNAME."""

@@ -72,9 +72,12 @@ class OutgoingProtocol(Protocol):
     def connect(
         self, reactor: Any, host: str, port: int, timeout_s: float, wrap: Wrap = without_tls, source: str = ""
     ) -> None:
-        """Connect to a server; `source` is the local address to use, or "" for any."""
+        """Connect to a server; `source` is the local address to use, or "" for any.
+
+        One of the other IP version cannot be used.  Twisted resolves names to IPv4.
+        """
         factory = wrap(_Attempt(self), host)
-        bind = (source, 0) if source else None
+        bind = (source, 0) if source and (":" in source) == (":" in host) else None
         self._connector = reactor.connectTCP(host, port, factory, timeout=timeout_s, bindAddress=bind)
 
     def connectionMade(self) -> None:

@@ -546,10 +546,18 @@ def test_a_connection_that_opens_after_disconnecting_is_closed(running):
     assert running.reactor.connectors[0].stoppedConnecting
 
 
-def test_a_single_bind_address_is_used_for_outgoing_connections():
-    edge = start(LINES + b"bind 127.0.0.7\n")
+@pytest.mark.parametrize(
+    ("lines", "source"),
+    [
+        (b"bind 127.0.0.7\n", ("127.0.0.7", 0)),
+        (b"bind 127.0.0.7\nbind-source-addr 127.0.0.8\n", ("127.0.0.8", 0)),
+        (b"bind ::1\n", None),
+    ],
+)
+def test_a_single_bind_address_is_used_for_outgoing_connections_of_its_ip_version(lines, source):
+    edge = start(LINES + lines)
     edge.startService()
-    assert edge.reactor.tcpClients[0][4] == ("127.0.0.7", 0)
+    assert edge.reactor.tcpClients[0][4] == source
     edge.stopService()
 
 
