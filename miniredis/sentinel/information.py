@@ -28,7 +28,7 @@ class Information:
         self.synced_id = b""
         #: How far its files reach with that ID; 0 if its data has changed since its start.
         self.loaded_offset = 0
-        self.keys = 0
+        self.keys = self.expiring_keys = 0
         #: The replication ID before the present one, and the offsets of the first write after it and of the last one.
         self.second_id = b""
         self.second_offset = self.own_offset = 0
@@ -144,6 +144,7 @@ def read_information(text: bytes) -> Information:
             found.origin = value[:40]
         elif name.startswith(b"db") and value.startswith(b"keys="):
             found.keys += _number(value.removeprefix(b"keys=").partition(b",")[0])
+            found.expiring_keys += _number(value.partition(b",expires=")[2].partition(b",")[0])
         elif name.startswith(b"problem"):
             found.is_over_limit |= value.startswith(b"kind=replica_over_limit,")
             found.differs |= value.startswith(b"kind=replica_differs,")

@@ -297,6 +297,7 @@ class Instance:
         self.holders: set[str] = set()
         #: The number of its keys; None before the first INFO.
         self.keys: int | None = None
+        self.expiring_keys: int = 0
         self.is_loading = False
         #: Whether it has restarted since it was last in step.
         self.has_restarted = False
@@ -414,14 +415,26 @@ class Instance:
         if self.has_led and self.follows_primary() and not (primary.keeps_no_writes or self.reached):
             return True
         write = primary.stored_write
-        if write is None or (self.keys == primary.keys == 0 and not primary.is_loading):
+        if write is None:
+            return False
+        positions = self._positions({*primary.histories, *write.histories(), self.synced_id})
+        if self._may_have_same_data(primary) and (self.keys == 0 or write.history in dict(positions)):
             return False
         is_other = self.origin and write.origin and self.origin != write.origin
         if is_other and not self.has_other_origin(is_sure=False):
             return False  # the primary has lost that data, and this may be the only copy
         if self.has_led and not self.reached and set(write.histories()).isdisjoint(self.offsets):
             return True  # its offset counts what it has had as a primary before the sentinel knew of it
-        return write.is_missing_at(self._positions({*primary.histories, *write.histories(), self.synced_id}))
+        return write.is_missing_at(positions)
+
+    def _may_have_same_data(self, primary: Instance) -> bool:
+        """Whether the writes that it has missed may have left no trace, like an expired lock or a drained queue.
+
+        Redis would then fail over without a loss.  Only a replica keeps its expired keys.
+        """
+        if self.keys is None or primary.keys is None or primary.is_loading:
+            return False
+        return self.keys - self.expiring_keys == primary.keys - primary.expiring_keys and self.keys >= primary.keys
 
     def _positions(self, histories: set[bytes]) -> list[Position]:
         """How far its data reaches at most.  A Redis that has restarted from a log does not tell."""
@@ -432,10 +445,8 @@ class Instance:
 
     def may_miss_next_write(self) -> bool:
         """Whether this replica is away, and is not known to lack a write already."""
-        primary = self.primary
-        if primary is None or self.left_at is None:
-            return not (self.is_connected and self.primary_link_up)
-        return primary.stored_write is None or not primary.stored_write.is_missing_at([self.left_at])
+        write = self.primary.stored_write if self.primary is not None else None
+        return self.left_at is not None and (write is None or not write.is_missing_at([self.left_at]))
 
     def position(self) -> Position:
         """The replication ID and the offset of its data."""

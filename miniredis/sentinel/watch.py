@@ -225,11 +225,8 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
         )
     ):
         info_period_ms = min(info_period_ms, 1000)
-    for replica in instance.replicas.values():
-        if not (replica.is_connected or replica.keys or replica.has_missed_keys):
-            info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica will lack
-        if replica.may_miss_next_write():
-            info_period_ms = min(info_period_ms, 1000)  # likewise the first write
+    if any(each.left_at or not (each.is_connected and each.primary_link_up) for each in instance.replicas.values()):
+        info_period_ms = min(info_period_ms, 1000)  # to see the writes that this replica will lack
     ping_period_ms = min(instance.settings.down_after_ms, timing["ping-period"])
     is_due = instance.kind != Role.SENTINEL and (not instance.info_ms or now_ms - instance.info_ms > info_period_ms)
     if is_due and not _is_waiting_for_information(instance, now_ms):
@@ -372,6 +369,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         for replica in instance.replicas.values():
             replica.has_outlived_primary = False
     is_copy, instance.keys = follows and information.has_synced is True, information.keys
+    instance.expiring_keys = information.expiring_keys
     instance.has_lost_stream, instance.is_loading = information.has_lost_stream(), information.is_loading
     instance.was_in_step = follows and information.was_in_step()
     instance.has_restarted &= not instance.was_in_step

@@ -2697,7 +2697,7 @@ async def test_a_replica_that_was_down_does_not_delete_the_writes_logged_meanwhi
         replica.kill()
         await site.sleep(0 if story == "at once" else 15)
         if has_written:
-            await primary.run("SET k confirmed")
+            await primary.run("SET later confirmed")
         await site.sleep(2)
         if story == "primary restarts":
             await restart(primary)
@@ -2712,7 +2712,7 @@ async def test_a_replica_that_was_down_does_not_delete_the_writes_logged_meanwhi
         assert replica.is_primary != has_written
         if has_written:
             await primary.boot()
-            await replica.repeat("GET k", "b'confirmed'", within_s=30)
+            await replica.repeat("GET later", "b'confirmed'", within_s=30)
 
 
 @pytest.mark.medium
@@ -2721,7 +2721,7 @@ async def test_a_restarted_replica_does_not_replace_a_later_snapshot_of_the_prim
     primary, replica = await start_pair(site)
     await site.start_sentinel(primary)
     for server in (replica, primary) if newer == "primary" else (primary, replica):
-        await primary.run("INCR k", "WAIT 1 0")
+        await primary.run(f"SET {server.host} v", "WAIT 1 0")
         await server.run("SAVE")
         await site.sleep(11)
     primary.kill()
@@ -2730,13 +2730,31 @@ async def test_a_restarted_replica_does_not_replace_a_later_snapshot_of_the_prim
     assert replica.is_primary == (newer == "replica")
 
 
-async def test_a_restarted_replica_is_promoted_if_the_queue_that_it_has_missed_is_empty_again(site):
+@pytest.mark.parametrize(
+    ("before", "missed", "is_promoted"),
+    [
+        ("PING", ["RPUSH queue job", "LPOP queue"], True),
+        ("SET k v", ["RPUSH queue job", "LPOP queue"], True),
+        ("SET k v", ["SET lock 1 NX PX 1500"], True),
+        ("SET earlier 1 PX 4000", ["SET lock 1 NX PX 1500"], True),
+        ("SET k v", ["SELECT 2", "FLUSHDB"], True),
+        ("SET k v", ["SET session 1 EX 3600"], False),
+        ("MSET a 1 b 2", ["DEL a"], False),
+    ],
+)
+async def test_a_restarted_replica_is_promoted_if_the_missed_writes_have_left_no_trace(
+    site, before, missed, is_promoted
+):
     primary, replica = await start_pair(site, **LOG)
     await site.start_sentinel(primary)
+    await primary.run(before)
     await site.sleep(3)
     await replica.stop()
-    await primary.run("RPUSH queue job", "LPOP queue")
-    await site.sleep(3)
+    for command in [missed] if missed[0] == "SELECT 2" else [[each] for each in missed]:
+        await primary.run(*command)
+        await site.sleep(1.5)
+    await site.sleep(2)
     primary.kill()
     await replica.boot()
-    await replica.shows(20, role="master")
+    await site.sleep(10)
+    assert replica.is_primary == is_promoted

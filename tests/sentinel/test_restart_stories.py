@@ -12,7 +12,7 @@ def has_log(server):
 
 
 class Story:
-    """Two or three servers and a sentinel.  One growing text shows which writes a server has."""
+    """Two or three servers and a sentinel.  Each write adds a key."""
 
     def __init__(self, site, seed):
         self.site, self.random = site, Random(seed)
@@ -36,7 +36,7 @@ class Story:
         await self.site.sleep(self.random.choice([0, 0, 0.3, 2, 12]))
 
     async def write(self):
-        await self.primary.run(f"APPEND text {self.random.randrange(1000)},")
+        await self.primary.run(f"SET {self.random.getrandbits(64)} v")
         await self.site.sleep(0.01)
 
     async def end(self, server):
@@ -79,7 +79,7 @@ class Story:
 
     async def fail_over(self):
         """False if it has lost writes, so that two servers may each have some that the other lacks."""
-        text = await self.primary.run("GET text")
+        keys = set(await self.primary.run("KEYS *"))
         await self.site.sleep(2.2 if all(map(has_log, self.servers)) else 11)  # the sentinel hears of the last write
         await self.end(self.primary)
         for server in self.replicas():
@@ -91,7 +91,7 @@ class Story:
         stayed = [each for each in self.replicas() if each.is_up and each.figure("replica_has_synced") == "1"]
         for server in self.replicas():
             await self.boot(server)
-        complete = [each for each in self.replicas() if text and await each.run("GET text") == text]
+        complete = [each for each in self.replicas() if keys and set(await each.run("KEYS *")) == keys]
         log = len(self.site.world.story)
         await self.site.sleep(20)
         chosen = [text for _, _, text in self.site.world.story[log:] if "+switch-master" in text]
