@@ -279,8 +279,8 @@ class EngineEnvironment(Environment):
             return
         last, history = self._last_write, self.history()
         if self._writes != self.engine.effects.dirty:
-            self._writes = self.engine.effects.dirty
-            self._last_write = LastWrite((history,), self.offset(), replication.written_after() + 1)
+            start = replication.written_after() + 1 if self.engine.config.flag("appendonly") else 0
+            self._writes, self._last_write = self.engine.effects.dirty, LastWrite((history,), self.offset(), start)
         elif history not in last.histories:
             self._last_write = LastWrite((*last.histories, history)[-MAX_HISTORIES:], last.offset, last.start)
         if view.is_up if view.myself.is_primary else replication.is_link_up():

@@ -148,7 +148,7 @@ class LastWrite:
     #: The replication ID of that write, and those that the data has had since.
     histories: tuple[bytes, ...] = ()
     offset: int = 0  # up to a tick after that write, so it may include a ping
-    start: int = 0  # of its first byte, or a little earlier; 0: unknown
+    start: int = 0  # of its first byte, or a little earlier; 0 if that is unknown, or no log keeps the write
 
     def is_beyond(self, history: bytes, offset: int) -> bool:
         """Whether a copy at this place surely lacks the write.  Offsets continue from one history to the next."""
