@@ -7,7 +7,8 @@ Term 0 only asks.  A trial (health.py) also checks the rights that the later ste
 miniredis that makes no trials ends with INTACT.
 A miniredis without IDs neither sends nor reads `ids yes`, and its reply ends with the roster.
 A server that does not know this option (Redis, Valkey, or miniredis without min-sync-replicas) is asked with INFO, and
-fenced by making it our replica: we do not let it synchronise before we are the primary.
+fenced by making it our replica: we do not let it synchronise before we are the primary.  A trial avoids errors
+there, since the server counts them: it asks a member without an ID for INFO first, and only queues REPLICAOF.
 """
 
 from __future__ import annotations
@@ -37,6 +38,9 @@ from miniredis.resp.replies import Status
 
 #: The start of the error with which a server rejects an option of REPLCONF.
 UNKNOWN_OPTION: Final = b"ERR Unrecognized REPLCONF option"
+WRONG_PORT: Final = (b"ERR Invalid master", b"ERR Invalid primary", b"ERR value")
+#: A cluster node queues REPLICAOF, but does not run it.
+IN_CLUSTER: Final = b"\ncluster_enabled:1"
 LONGEST_REPLY: Final = 1 << 20
 CONNECT_TIMEOUT_S: Final = 2.0
 OTHER_GROUP: Final = b"This server belongs to another group."
@@ -134,6 +138,7 @@ class Peer(ClientProtocol[Request], ConnectionUser):
         on_change: Callable[[], None],
         *,
         is_trial: bool = False,
+        has_id: bool = True,
     ) -> None:
         super().__init__()
         self.engine = engine
@@ -149,6 +154,7 @@ class Peer(ClientProtocol[Request], ConnectionUser):
         #: Our own address, as this member sees us.
         self.our_address = b""
         self._is_trial = is_trial
+        self._has_id = has_id
         self._received_bytes = 0  # since the last request
         self._link = network.connect(*split_address(address), self, CONNECT_TIMEOUT_S)
 
@@ -190,10 +196,7 @@ class Peer(ClientProtocol[Request], ConnectionUser):
     def _take_testimony(self, reply: object) -> None:
         if isinstance(reply, ReplyError) and reply.message.startswith(UNKNOWN_OPTION):
             self.is_foreign = True
-            if self._is_trial:
-                self._send([b"REPLICAOF", b"trial", b"no-port"], self._take_tried)
-            else:
-                self._send([b"INFO", b"replication"], self._take_information)
+            self._send([b"INFO"], self._try_repointing if self._is_trial else self._take_information)
         elif isinstance(reply, Status):
             self._finish(parse_testimony(reply.text))
         else:
@@ -207,15 +210,29 @@ class Peer(ClientProtocol[Request], ConnectionUser):
             self.standing = Standing.REPLACED if b"another group" in text else Standing.BUSY
         self._finish(None)
 
-    def _take_tried(self, reply: object) -> None:
-        """A server that would obey REPLICAOF gets as far as to reject the port."""
-        if isinstance(reply, ReplyError) and reply.message.startswith(
-            (b"ERR Invalid master", b"ERR Invalid primary", b"ERR value")
-        ):
-            self._send([b"INFO", b"replication"], self._take_information)
+    def _take_kind(self, information: object) -> None:
+        if isinstance(information, bytes) and b"\nsync_state:" not in information:
+            self.is_foreign = True
+            self._try_repointing(information)
         else:
-            self.standing = Standing.UNFENCEABLE
-            self._finish(None)
+            self.fence(0)
+
+    def _try_repointing(self, information: object) -> None:
+        """Without the right to MULTI, a server that would obey REPLICAOF gets as far as to reject the port."""
+        if not isinstance(information, bytes):
+            self._refused(information)
+            return
+
+        def take(reply: object) -> None:
+            is_queued = isinstance(reply, Status) and IN_CLUSTER not in information
+            if is_queued or (isinstance(reply, ReplyError) and reply.message.startswith(WRONG_PORT)):
+                self._take_information(information)
+            else:
+                self.standing = Standing.UNFENCEABLE
+                self._finish(None)
+
+        self._send([b"MULTI"], lambda reply: None)
+        self._send([b"REPLICAOF", b"trial", b"no-port"], take)
 
     def _take_repointed(self, reply: object) -> None:
         if _is_ok(reply):
@@ -251,7 +268,10 @@ class Peer(ClientProtocol[Request], ConnectionUser):
         user, password = config.text("masteruser"), config.text("masterauth")
         if password:
             self._send([b"AUTH", user, password] if user else [b"AUTH", password], lambda reply: None)
-        self.fence(0)
+        if self._is_trial and not self._has_id:
+            self._send([b"INFO"], self._take_kind)
+        else:
+            self.fence(0)
 
     def link_received(self, data: bytes) -> None:
         self.engine.begin_turn()

@@ -46,7 +46,13 @@ class Survey:
         addresses = {*further_addresses, *(address for member, address in known.items() if member != me)}
         for address in sorted(addresses - self.peers.keys()):
             self.peers[address] = Peer(
-                ledger.engine, self._network, address, ledger.group, self._on_change, is_trial=self._is_trial
+                ledger.engine,
+                self._network,
+                address,
+                ledger.group,
+                self._on_change,
+                is_trial=self._is_trial,
+                has_id=address not in known,
             )
 
     def is_waiting(self) -> bool:

@@ -142,6 +142,17 @@ def test_a_foreign_replica_counts_only_if_it_can_be_fenced(world, command: str, 
     until_healthy(servers)
 
 
+@pytest.mark.parametrize("right", ["+multi", "-multi"])
+def test_trials_cause_no_errors_on_a_foreign_replica_that_allows_transactions(world, right: str):
+    *servers, foreign = with_foreign(world)
+    foreign.call("ACL", "SETUSER", "default", right)
+    until_healthy(servers)
+    before = foreign.call("INFO", "errorstats")
+    world.run(12)
+    assert not servers[0].problem()
+    assert (foreign.call("INFO", "errorstats") == before) == (right == "+multi")
+
+
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("cure", ["forget", "return", "replace"])
 def test_a_group_that_has_shrunk_says_so_also_after_a_failover_and_a_restart(world, cure: str):
