@@ -17,7 +17,7 @@ from miniredis.replication.handshake import FOLLOWS_NODE, TAKES_ORIGIN
 from miniredis.replication.info import role_reply
 from miniredis.replication.logins import CAPABILITY
 from miniredis.replication.replica import Replica
-from miniredis.replication.replication import ServerReplication
+from miniredis.replication.replication import UNBLOCKED, ServerReplication
 from miniredis.replication.synchronous.members import RELEASED
 from miniredis.resp.errors import (
     ReplyError,
@@ -388,6 +388,8 @@ def wait(ctx: Context, argv: list[bytes]) -> object:
         )
     count = parse_int(argv[1])
     timeout_ms = parse_milliseconds(argv[2], ctx.now_ms)
+    if replication.waits.has_lost_write(ctx):
+        raise ReplyError(UNBLOCKED)
     primary = replication.primary
     offset = replication.offset()
 
@@ -434,6 +436,8 @@ def waitaof(ctx: Context, argv: list[bytes]) -> object:
     log = engine.replying.log_buffer
     if locals_wanted and log is None:
         raise error(NO_LOG)
+    if replication.waits.has_lost_write(ctx):
+        raise ReplyError(UNBLOCKED)
     primary = replication.primary
     offset = replication.offset()
     position = log.appended if log is not None else 0

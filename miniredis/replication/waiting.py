@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.commands.context import NOT_READY, Context
+from miniredis.commands.declaration import MAY_REPLICATE, WRITE
 from miniredis.dispatch.clients.blocking import Blocking
 from miniredis.dispatch.clients.clients import ClientTable
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.environment import DelayedCall, TimeSource
@@ -29,6 +31,21 @@ class Waits:
         self._clients = clients
         self._time = time
         self._waits: list[Wait] = []
+        #: Each writer's count of commands at the last demotion, if no replica had acknowledged the last write.
+        self._unconfirmed: dict[int, int] = {}
+        self._is_discarded = False
+
+    def note_demotion(self, *, is_confirmed: bool) -> None:
+        sessions = [] if is_confirmed else filter(_may_have_written, self._clients.sessions.values())
+        self._unconfirmed, self._is_discarded = {each.id: each.commands_run for each in sessions}, False
+
+    def note_full_sync(self) -> None:
+        self._is_discarded = True
+
+    def has_lost_write(self, ctx: Context) -> bool:
+        """Whether a full sync may have discarded the write of this client's last command.  No offset shows that."""
+        session = session_of(ctx)
+        return self._is_discarded and self._unconfirmed.get(session.id) == session.commands_run - 1
 
     def begin(self, ctx: Context, timeout_ms: int, look: Callable[[], tuple[object, bool]]) -> object:
         """Return the reply, or a Deferred if the client must wait; `timeout_ms` 0 means no limit."""
@@ -65,6 +82,11 @@ class Waits:
         if wait.timer is not None and wait.timer.active():
             wait.timer.cancel()
         wait.timer = None  # a timer that has fired still refers to the wait
+
+
+def _may_have_written(session: Session) -> bool:
+    command = session.last_command
+    return command is not None and (command.flags & (WRITE | MAY_REPLICATE) != 0 or command.name.lower() == b"exec")
 
 
 def _never(ctx: Context, key: bytes) -> object:
