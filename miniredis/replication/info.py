@@ -43,6 +43,8 @@ def replication_fields(replication: ServerReplication) -> Fields:
     fields.append(("replica_data_origin", history.origin))
     fields.append(("replica_data_replid", replication.data_source))
     fields.append(("replica_loaded_offset", history.loaded_offset()))
+    is_copy = engine.role.is_replica and history.is_copied_from(replication.primary_link.address())
+    fields.append(("replica_is_copy", int(is_copy)))
     fields.append(("replica_has_led", int(history.has_led)))
     keeps_writes = replication.keeps_own_writes()
     fields.append(("primary_keeps_writes", -1 if keeps_writes is None else int(keeps_writes)))

@@ -28,6 +28,8 @@ class Information:
         self.synced_id = b""
         #: How far its files reach with that ID; 0 if its data has changed since its start.
         self.loaded_offset = 0
+        #: Whether its data has come from the address that it follows now.
+        self.is_copy = False
         self.keys = self.expiring_keys = 0
         #: The replication ID before the present one, and the offsets of the first write after it and of the last one.
         self.second_id = b""
@@ -134,6 +136,8 @@ def read_information(text: bytes) -> Information:
             found.synced_id = value[:40]
         elif name == b"replica_loaded_offset":
             found.loaded_offset = _number(value)
+        elif name == b"replica_is_copy":
+            found.is_copy = value == b"1"
         elif name == b"primary_keeps_writes":
             found.keeps_writes = None if value == b"-1" else value == b"1"
         elif name == b"primary_written_after":

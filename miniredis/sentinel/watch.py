@@ -368,8 +368,10 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         _take_writes(sentinel, instance, information)
         for replica in instance.replicas.values():
             replica.has_outlived_primary = False
-    is_copy, instance.keys = follows and information.has_synced is True, information.keys
-    instance.expiring_keys = information.expiring_keys
+    # A replica that has had the data returns with other data from the primary: that has changed since its last INFO.
+    is_unseen = instance.name in watched.holders and information.origin not in watched.origins
+    is_copy = follows and (information.has_synced is True or (is_unseen and information.is_copy))
+    instance.keys, instance.expiring_keys = information.keys, information.expiring_keys
     instance.has_lost_stream, instance.is_loading = information.has_lost_stream(), information.is_loading
     instance.was_in_step = follows and information.was_in_step()
     instance.has_restarted &= not instance.was_in_step

@@ -81,6 +81,7 @@ OWN_FIELDS: Final = (
     "replica_has_strayed",
     "replica_data_replid",
     "replica_loaded_offset",
+    "replica_is_copy",
     "replica_has_led",
     "primary_keeps_writes",
     "primary_written_after",

@@ -858,10 +858,16 @@ async def test_a_server_that_returns_from_other_use_counts_unless_it_was_flushed
 async def test_a_replica_that_restarts_with_the_files_of_another_group_is_not_promoted(site):
     primary, replica = await start_pair(site, **LOG)
     await primary.run("SET k v", "WAIT 1 0")
+    stranger, source = await start_pair(site, **LOG)
+    await stranger.run("SET other v", "WAIT 1 0")
     sentinel = await site.start_sentinel(primary)
+    await source.stop()
     primary.kill()
-    replica.service.replication.replication.history.origin = b"other"
-    await restart(replica)
+    replica.kill()
+    shutil.rmtree(replica.folder / "appendonlydir")
+    shutil.copytree(source.folder / "appendonlydir", replica.folder / "appendonlydir")
+    await replica.boot()
+    assert await replica.run("GET other") == b"v"
     await site.until(lambda: "no-good-slave" in sentinel.log() or replica.is_primary)
     assert not replica.is_primary
 
@@ -2671,7 +2677,7 @@ async def test_a_complete_replica_counts_although_the_sentinel_has_restarted_whi
     new.kill()
 
     def as_of_redis(text):
-        return read_information(re.sub(rb"replica_(data|has|loaded)_.*\n", b"", text))
+        return read_information(re.sub(rb"replica_(data|has|is|loaded)_.*\n", b"", text))
 
     reader = read_information if story == "primary restarts" else as_of_redis
     with patch("miniredis.sentinel.watch.read_information", reader):
@@ -2685,7 +2691,7 @@ async def test_a_complete_replica_counts_although_the_sentinel_has_restarted_whi
 @pytest.mark.parametrize("story", ["at once", "later", "primary restarts", "sentinel restarts", "power cut", "redis"])
 async def test_a_replica_that_was_down_does_not_delete_the_writes_logged_meanwhile(site, files, has_written, story):
     def as_of_redis(text):
-        return read_information(re.sub(rb"(replica_(data|has|loaded)|primary)_.*\n", b"", text))
+        return read_information(re.sub(rb"(replica_(data|has|is|loaded)|primary)_.*\n", b"", text))
 
     with patch("miniredis.sentinel.watch.read_information", as_of_redis if story == "redis" else read_information):
         primary = await site.start(**LOG)
@@ -2758,3 +2764,52 @@ async def test_a_restarted_replica_is_promoted_if_the_missed_writes_have_left_no
     await replica.boot()
     await site.sleep(10)
     assert replica.is_primary == is_promoted
+
+
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+@pytest.mark.parametrize(
+    ("has_stale_sibling", "then"), [(False, "PING"), (False, "SET later v"), (True, "SET later v")]
+)
+async def test_a_restarted_replica_counts_with_data_just_imported_by_its_primary(site, files, has_stale_sibling, then):
+    settings, command = FILES[files]
+    primary = await site.start(**LOG, repl_diskless_sync_delay=0)
+    replica = await site.start_replica(primary, **settings, replica_priority=10)
+    stale = [await site.start_replica(primary, **LOG) for _ in range(has_stale_sibling)]
+    source = await site.start(repl_diskless_sync_delay=0)
+    await primary.run("MSET old 1 older 2", f"WAIT {1 + has_stale_sibling} 0")
+    await source.run("SET imported v")
+    sentinel = await site.start_sentinel(primary)
+    await site.sleep(2)
+    with site.cut(sentinel, primary, replica, *stale):
+        await sentinel.run("SENTINEL SET m down-after-milliseconds 9000")
+        for each in stale:
+            each.kill()
+        await primary.run(f"REPLICAOF {source.host} 6379")
+        await primary.shows(master_link_status="up")
+        await primary.run("REPLICAOF NO ONE", then)
+        await replica.repeat("GET imported", "b'v'")
+        await restart(replica, command, masteruser="nobody", masterauth="wrong")
+        primary.kill()
+    for each in stale:
+        await each.boot()
+    assert await elected(site, replica, *stale) is replica
+
+
+@pytest.mark.parametrize("command", ["WAIT 1 1000", "WAITAOF 0 1 1000"])
+@pytest.mark.parametrize("is_copied", [False, True])
+async def test_wait_does_not_confirm_a_write_that_a_full_sync_has_discarded(site, command, is_copied):
+    primary, replica = await start_pair(site, **LOG)
+    other = await site.start()
+    if not is_copied:
+        replica.kill()
+    client = await primary.connect("SET mine 1")
+    await site.sleep(2)
+    await primary.run(f"REPLICAOF {other.host} 6379")
+    await primary.shows(master_link_status="up")
+    await primary.run("REPLICAOF NO ONE")
+    if not is_copied:
+        await replica.boot()
+    await site.sleep(5)
+    [reply] = await client.replies(command)
+    assert ("UNBLOCKED" in str(reply)) != is_copied
+    assert await client.run("SET next 1", "WAIT 1 1000") == 1
