@@ -181,6 +181,7 @@ class Room(RoomPolicy):
 
     def _cool_slice(self, end_ns: int) -> float | None:
         store = self._store
+        self.outdate()  # a value that was lighter than its record has hidden changes until it leaves
         store.settle(is_between_commands=True)
         store.measure()
         while store.make_room(0, COOLED_BYTES) or (policy.excess_of_lists(self.measure()) > 0 and store.cool_one()):

@@ -405,3 +405,13 @@ def test_the_segments_stay_while_a_full_sync_is_loaded(begin):
     assert b"full synchronisation is being loaded" in client.run("CONFIG SET appendonly no")
     server.engine.admission.gates &= ~GATE_LOADING
     assert client.run("CONFIG SET appendonly no") == OK
+
+
+def test_writes_are_judged_by_new_figures_once_values_have_left_memory(begin):
+    server = begin(hot_memory="4mb")
+    store(server, range(50))
+    room = server.persistence.checkpoints.room
+    before = room.update()
+    assert room.update_if_changed() is before
+    room._cool_slice(2**62)
+    assert room.update_if_changed() is not before
