@@ -298,14 +298,13 @@ def _reconfigure(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
 
 
 def _end_if_complete(sentinel: Sentinel, primary: Instance, promoted: Instance, now_ms: int) -> None:
-    if promoted.is_down:
-        return
+    """Unlike redis-sentinel, do not wait for a promoted replica that is down: only another failover can replace it."""
     missing = [
         each
         for each in primary.replicas.values()
         if each is not promoted and each.reconf != Reconfiguration.DONE and not each.is_down
     ]
-    if missing and now_ms - primary.failover_changed_ms > primary.settings.failover_timeout_ms:
+    if missing and (promoted.is_down or now_ms - primary.failover_changed_ms > primary.settings.failover_timeout_ms):
         sentinel.event("warning", "+failover-end-for-timeout", primary)
         for replica in missing:
             if (
