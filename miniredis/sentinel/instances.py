@@ -325,6 +325,9 @@ class Instance:
         #: Of a primary: its last write, and the last one in its files.  They outlast restarts and failovers.
         self.last_write: LastWrite | None = None
         self.stored_write: LastWrite | None = None
+        #: The one that was last saved for its own sake; when; and the number of such saves since a replica has left.
+        self.saved_write: LastWrite | None = None
+        self.write_saved_ms = self.write_saves = 0
         #: Of a primary: its last INFO has shown no write that its predecessor would delete.
         self.keeps_no_writes = False
         self.is_over_limit = self.differs = False
@@ -418,7 +421,7 @@ class Instance:
         if write is None:
             return False
         positions = self._positions({*primary.histories, *write.histories(), self.synced_id})
-        if self._may_have_same_data(primary) and (self.keys == 0 or write.history in dict(positions)):
+        if self._may_have_same_data(primary, write) and (self.keys == 0 or write.history in dict(positions)):
             return False
         is_other = self.origin and write.origin and self.origin != write.origin
         if is_other and not self.has_other_origin(is_sure=False):
@@ -427,13 +430,15 @@ class Instance:
             return True  # its offset counts what it has had as a primary before the sentinel knew of it
         return write.is_missing_at(positions)
 
-    def _may_have_same_data(self, primary: Instance) -> bool:
+    def _may_have_same_data(self, primary: Instance, write: LastWrite) -> bool:
         """Whether the writes that it has missed may have left no trace, like an expired lock or a drained queue.
 
         Redis would then fail over without a loss.  Only a replica keeps its expired keys.
         """
-        if self.keys is None or primary.keys is None or primary.is_loading:
+        if self.keys is None:
             return False
+        if primary.keys is None or primary.is_loading:
+            return self.keys - self.expiring_keys == write.lasting_keys
         return self.keys - self.expiring_keys == primary.keys - primary.expiring_keys and self.keys >= primary.keys
 
     def _positions(self, histories: set[bytes]) -> list[Position]:
@@ -442,11 +447,6 @@ class Instance:
         if not told and self.left_at is not None and self.synced_id in (b"", self.left_at[0]):
             return [self.left_at]
         return told or ([(self.synced_id, MAX_OFFSET)] if self.synced_id else [])
-
-    def may_miss_next_write(self) -> bool:
-        """Whether this replica is away, and is not known to lack a write already."""
-        write = self.primary.stored_write if self.primary is not None else None
-        return self.left_at is not None and (write is None or not write.is_missing_at([self.left_at]))
 
     def position(self) -> Position:
         """The replication ID and the offset of its data."""

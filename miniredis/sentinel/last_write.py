@@ -25,6 +25,8 @@ class LastWrite:
     #: The IDs that the data had before the write, and those that it has had since.
     older: tuple[bytes, ...] = ()
     later: tuple[bytes, ...] = ()
+    #: The primary's number of keys without an expiry, for a sentinel that restarts while the primary is down.
+    lasting_keys: int = 0
 
     def histories(self) -> tuple[bytes, ...]:
         return *self.older, self.history, *self.later

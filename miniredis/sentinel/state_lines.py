@@ -153,8 +153,10 @@ def _read_known_sentinel(sentinel: Sentinel, words: list[bytes], now_ms: int) ->
 def _read_last_write(sentinel: Sentinel, words: list[bytes], now_ms: int) -> None:
     """The line outlasts its primary if that was removed by hand, or by a redis-sentinel."""
     if (primary := sentinel.primaries.get(words[0].decode("latin-1"))) is not None:
-        older, later = (tuple(filter(None, each.split(b","))) for each in words[4:])
-        write = LastWrite(words[1], _number(words[2], "offset", least=-1), words[3], older, later)
+        older, later = (tuple(filter(None, each.split(b","))) for each in words[4:6])
+        write = LastWrite(
+            words[1], _number(words[2], "offset", least=-1), words[3], older, later, _number(words[6], "number of keys")
+        )
         primary.last_write = primary.stored_write = write
 
 
@@ -168,7 +170,7 @@ _READERS: Final[dict[str, tuple[tuple[int, ...], _Reader]]] = {
     "known-replica": ((3,), _read_known_replica),
     "known-slave": ((3,), _read_known_replica),
     "known-sentinel": ((3, 4), _read_known_sentinel),
-    "last-write": ((6,), _read_last_write),
+    "last-write": ((7,), _read_last_write),
 }
 
 
@@ -209,7 +211,17 @@ def _primary_lines(sentinel: Sentinel, primary: Instance) -> list[list[bytes]]:
         lines.append([b"known-replica", name, each.host.encode("latin-1"), b"%d" % each.port])
     if (write := primary.stored_write) is not None:
         others = map(b",".join, (write.older, write.later))
-        lines.append([b"last-write", name, write.history, b"%d" % write.offset, write.origin, *others])
+        lines.append(
+            [
+                b"last-write",
+                name,
+                write.history,
+                b"%d" % write.offset,
+                write.origin,
+                *others,
+                b"%d" % write.lasting_keys,
+            ]
+        )
     for other in primary.sentinels.values():
         if other.address.port:
             host = other.address.host.encode("latin-1")

@@ -27,6 +27,9 @@ PATIENCE_PERIODS = 4
 FRESH_PERIODS = 3
 #: Send INFO again if there was no reply for this long.
 INFORMATION_PATIENCE_MS = 500
+#: So many writes that a replica misses are saved at once; further ones at most once in this period.
+PROMPT_SAVES = 10
+SAVE_PERIOD_MS = 60_000
 
 
 def tick(sentinel: Sentinel, now_ms: int) -> None:
@@ -356,7 +359,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
             if any(replica.address.is_at(host, port) for host, port in information.acknowledging):
                 replica.left_at, replica.has_missed_failover = None, False
             elif replica.left_at is None and not information.is_loading:
-                replica.left_at = information.sync.replication_id, information.own_offset
+                replica.left_at, instance.write_saves = (information.sync.replication_id, information.own_offset), 0
     watched = instance.primary or instance
     shares_history = information.sync.replication_id == watched.sync.replication_id
     if information.primary_link_up or shares_history:
@@ -365,7 +368,8 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         instance.has_missed_keys = instance.has_missed_flush = False
     follows = watched.address.is_at(information.primary_host, information.primary_port)
     if instance is watched:
-        _take_writes(sentinel, instance, information)
+        _take_writes(instance, information)
+        _save_write(sentinel, instance, now_ms)
         for replica in instance.replicas.values():
             replica.has_outlived_primary = False
     # A replica that has had the data returns with other data from the primary: that has changed since its last INFO.
@@ -441,7 +445,7 @@ def _has_outlived_primary(replica: Instance) -> bool:
     return 0 < primary.link.closed_ms <= replica.link.closed_ms
 
 
-def _take_writes(sentinel: Sentinel, primary: Instance, information: Information) -> None:
+def _take_writes(primary: Instance, information: Information) -> None:
     """Note the primary's last write, and the last one in its files.
 
     A server that makes snapshots also saves when it stops, so it may keep any write of its present history.  It has
@@ -458,13 +462,19 @@ def _take_writes(sentinel: Sentinel, primary: Instance, information: Information
         stored = earlier or stored
     if last is not None and information.saves and (stored is None or stored.history != last.history):
         stored = replace(last, offset=min(last.offset, max(information.second_offset, 0) - 1))
-    is_news = stored != primary.stored_write
-    is_other_history = (stored and stored.histories()) != (primary.stored_write and primary.stored_write.histories())
-    must_save = is_other_history or (is_news and any(each.may_miss_next_write() for each in primary.replicas.values()))
-    primary.last_write, primary.stored_write = last, stored
+    primary.last_write = last
+    primary.stored_write = stored and replace(stored, lasting_keys=information.keys - information.expiring_keys)
     primary.changes, primary.saves = information.changes, information.saves
     primary.keeps_no_writes = information.keeps_writes is False
-    if must_save:
+
+
+def _save_write(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
+    """Save each new history, and the writes that a replica misses: the first ones at once, later ones now and then."""
+    write, saved = primary.stored_write, primary.saved_write
+    is_due = primary.write_saves < PROMPT_SAVES or now_ms - primary.write_saved_ms > SAVE_PERIOD_MS
+    is_missed = write != saved and any(each.left_at for each in primary.replicas.values())
+    if (is_missed and is_due) or (write and write.histories()) != (saved and saved.histories()):
+        primary.saved_write, primary.write_saved_ms, primary.write_saves = write, now_ms, primary.write_saves + 1
         sentinel.save()
 
 

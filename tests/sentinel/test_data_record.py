@@ -2748,11 +2748,12 @@ async def test_a_restarted_replica_does_not_replace_a_later_snapshot_of_the_prim
         ("MSET a 1 b 2", ["DEL a"], False),
     ],
 )
+@pytest.mark.parametrize("forgets", [False, True], ids=["", "sentinel restarts"])
 async def test_a_restarted_replica_is_promoted_if_the_missed_writes_have_left_no_trace(
-    site, before, missed, is_promoted
+    site, before, missed, is_promoted, forgets
 ):
     primary, replica = await start_pair(site, **LOG)
-    await site.start_sentinel(primary)
+    sentinel = await site.start_sentinel(primary)
     await primary.run(before)
     await site.sleep(3)
     await replica.stop()
@@ -2761,9 +2762,13 @@ async def test_a_restarted_replica_is_promoted_if_the_missed_writes_have_left_no
         await site.sleep(1.5)
     await site.sleep(2)
     primary.kill()
+    if forgets:
+        await restart(sentinel)
     await replica.boot()
     await site.sleep(10)
-    assert replica.is_primary == is_promoted
+    assert replica.is_primary == (
+        is_promoted or (forgets and "EX 3600" in missed[0])
+    )  # the file counts no expiring keys
 
 
 @pytest.mark.parametrize("files", ["snapshot", "log"])
@@ -2813,3 +2818,16 @@ async def test_wait_does_not_confirm_a_write_that_a_full_sync_has_discarded(site
     [reply] = await client.replies(command)
     assert ("UNBLOCKED" in str(reply)) != is_copied
     assert await client.run("SET next 1", "WAIT 1 1000") == 1
+
+
+async def test_a_failover_ends_if_the_promoted_replica_dies_before_the_others_follow_it(site):
+    primary, first = await start_pair(site, **LOG, replica_priority=1)
+    last = await site.start_replica(primary, **LOG)
+    await primary.run("SET k v", "WAIT 2 0")
+    sentinel = await site.start_sentinel(primary)
+    with site.cut(last, first):
+        primary.kill()
+        await site.until(lambda: "+promoted-slave" in sentinel.log())
+        first.kill()
+    await last.shows(30, role="master")
+    assert await last.run("GET k") == b"v"
