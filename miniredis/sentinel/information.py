@@ -36,7 +36,7 @@ class Information:
         self.second_offset = self.own_offset = 0
         #: The writes since its last snapshot, the number of its snapshots, and whether it has an append-only file.
         self.changes = self.saves = 0
-        self.has_log = self.is_loading = False
+        self.has_log = self.is_loading = self.is_paused = False
         #: Whether it has files and a write since its promotion; None if it has started as a primary.  Redis: False.
         self.keeps_writes: bool | None = False
         #: An offset just before its last write under the present ID; -1 without one, None if it does not tell.
@@ -59,6 +59,9 @@ class Information:
         #: Whether it lists the problem `replica_over_limit`, and whether it lists `replica_differs`.
         self.is_over_limit = False
         self.differs = False
+
+    def lasting_keys(self) -> int:
+        return self.keys - self.expiring_keys
 
     def has_lost_stream(self) -> bool:
         """Whether it has no offset although it has no log.  Redis reports 1; the snapshot of a FLUSHALL has none."""
@@ -122,6 +125,8 @@ def read_information(text: bytes) -> Information:
             found.saves = _number(value)
         elif name == b"aof_enabled":
             found.has_log = value == b"1"
+        elif name == b"paused_actions":
+            found.is_paused = value != b"none"
         elif name == b"loading":
             found.is_loading = value == b"1"
         elif name == b"replica_announced":

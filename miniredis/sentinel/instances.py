@@ -297,7 +297,10 @@ class Instance:
         self.holders: set[str] = set()
         #: The number of its keys; None before the first INFO.
         self.keys: int | None = None
-        self.expiring_keys: int = 0
+        #: Those without an expiry.
+        self.lasting_keys: int = 0
+        #: Whether CLIENT PAUSE holds its writes.
+        self.is_paused = False
         self.is_loading = False
         #: Whether it has restarted since it was last in step.
         self.has_restarted = False
@@ -421,25 +424,14 @@ class Instance:
         if write is None:
             return False
         positions = self._positions({*primary.histories, *write.histories(), self.synced_id})
-        if self._may_have_same_data(primary, write) and (self.keys == 0 or write.history in dict(positions)):
-            return False
+        if self.lasting_keys == write.lasting_keys and (self.keys == 0 or write.history in dict(positions)):
+            return False  # the writes may have left no trace, like a lock, and Redis would fail over without a loss
         is_other = self.origin and write.origin and self.origin != write.origin
         if is_other and not self.has_other_origin(is_sure=False):
             return False  # the primary has lost that data, and this may be the only copy
         if self.has_led and not self.reached and set(write.histories()).isdisjoint(self.offsets):
             return True  # its offset counts what it has had as a primary before the sentinel knew of it
         return write.is_missing_at(positions)
-
-    def _may_have_same_data(self, primary: Instance, write: LastWrite) -> bool:
-        """Whether the writes that it has missed may have left no trace, like an expired lock or a drained queue.
-
-        Redis would then fail over without a loss.  Only a replica keeps its expired keys.
-        """
-        if self.keys is None:
-            return False
-        if primary.keys is None or primary.is_loading:
-            return self.keys - self.expiring_keys == write.lasting_keys
-        return self.keys - self.expiring_keys == primary.keys - primary.expiring_keys and self.keys >= primary.keys
 
     def _positions(self, histories: set[bytes]) -> list[Position]:
         """How far its data reaches at most.  A Redis that has restarted from a log does not tell."""

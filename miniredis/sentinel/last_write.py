@@ -25,7 +25,7 @@ class LastWrite:
     #: The IDs that the data had before the write, and those that it has had since.
     older: tuple[bytes, ...] = ()
     later: tuple[bytes, ...] = ()
-    #: The primary's number of keys without an expiry, for a sentinel that restarts while the primary is down.
+    #: The primary's last number of keys without an expiry.
     lasting_keys: int = 0
 
     def histories(self) -> tuple[bytes, ...]:

@@ -223,6 +223,8 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
             or instance.lacks_data()
             or instance.is_new
             or instance.is_over_limit
+            or instance.is_paused
+            or instance.is_down
             # Or it must be reconfigured as soon as other sentinels confirm the new primary.
             or (instance.was_primary and instance.reported_role == Role.PRIMARY)
         )
@@ -259,6 +261,8 @@ def publish(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     primary = instance.primary or instance
     if instance.is_coordinated and instance.failover_state == FailoverStep.WAIT_PROMOTION:
         return  # our own CLIENT PAUSE would hold the hello, and all later commands with it
+    if instance.is_paused and instance.kind == Role.REPLICA:
+        return  # likewise that of an operator; the replica would then seem to be down
     channel = instance.link.commands
     host = sentinel.announce_host or (channel.local_host() if channel is not None else "")
     if not host:
@@ -375,7 +379,8 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     # A replica that has had the data returns with other data from the primary: that has changed since its last INFO.
     is_unseen = instance.name in watched.holders and information.origin not in watched.origins
     is_copy = follows and (information.has_synced is True or (is_unseen and information.is_copy))
-    instance.keys, instance.expiring_keys = information.keys, information.expiring_keys
+    instance.keys, instance.lasting_keys = information.keys, information.lasting_keys()
+    instance.is_paused = information.is_paused
     instance.has_lost_stream, instance.is_loading = information.has_lost_stream(), information.is_loading
     instance.was_in_step = follows and information.was_in_step()
     instance.has_restarted &= not instance.was_in_step
@@ -463,7 +468,7 @@ def _take_writes(primary: Instance, information: Information) -> None:
     if last is not None and information.saves and (stored is None or stored.history != last.history):
         stored = replace(last, offset=min(last.offset, max(information.second_offset, 0) - 1))
     primary.last_write = last
-    primary.stored_write = stored and replace(stored, lasting_keys=information.keys - information.expiring_keys)
+    primary.stored_write = stored and replace(stored, lasting_keys=information.lasting_keys())
     primary.changes, primary.saves = information.changes, information.saves
     primary.keeps_no_writes = information.keeps_writes is False
 

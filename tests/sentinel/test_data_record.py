@@ -2744,7 +2744,7 @@ async def test_a_restarted_replica_does_not_replace_a_later_snapshot_of_the_prim
         ("SET k v", ["SET lock 1 NX PX 1500"], True),
         ("SET earlier 1 PX 4000", ["SET lock 1 NX PX 1500"], True),
         ("SET k v", ["SELECT 2", "FLUSHDB"], True),
-        ("SET k v", ["SET session 1 EX 3600"], False),
+        ("SET k v", ["SET lock 1 NX PX 4500"], True),
         ("MSET a 1 b 2", ["DEL a"], False),
     ],
 )
@@ -2766,9 +2766,7 @@ async def test_a_restarted_replica_is_promoted_if_the_missed_writes_have_left_no
         await restart(sentinel)
     await replica.boot()
     await site.sleep(10)
-    assert replica.is_primary == (
-        is_promoted or (forgets and "EX 3600" in missed[0])
-    )  # the file counts no expiring keys
+    assert replica.is_primary == is_promoted
 
 
 @pytest.mark.parametrize("files", ["snapshot", "log"])
@@ -2831,3 +2829,16 @@ async def test_a_failover_ends_if_the_promoted_replica_dies_before_the_others_fo
         first.kill()
     await last.shows(30, role="master")
     assert await last.run("GET k") == b"v"
+
+
+async def test_a_replica_that_pauses_writes_stays_a_candidate(site):
+    primary, replica = await start_pair(site)
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    await replica.run("CLIENT PAUSE 200000 WRITE")
+    await site.sleep(8)
+    downs = sentinel.log().count("+sdown")
+    await site.sleep(20)
+    assert sentinel.log().count("+sdown") == downs
+    primary.kill()
+    await replica.shows(5, role="master")
