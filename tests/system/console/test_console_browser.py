@@ -298,9 +298,10 @@ def test_the_command_line_completes_explains_and_answers(browser: Browser) -> No
         "HSET h f v",
         "HGETALL h",
         "MULTI",
-        "PING",
     ):
         line.send_keys(command, Keys.ENTER)
+    browser.wait_for("(TX)", ".prompt")
+    line.send_keys("PING", Keys.ENTER)
     browser.wait_for("QUEUED", ".out")
     shown = browser.text(".out")
     for expected in (
