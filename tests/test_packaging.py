@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parent.parent
 
 #: The import names of requirements, where they differ.
 IMPORTED_AS = {
-    "Twisted": {"twisted", "zope"},
+    "Twisted": {"twisted", "zope", "wsproto"},
     "pyOpenSSL": {"OpenSSL"},
     "service-identity": {"service_identity"},
     "prometheus_client": {"prometheus_client"},

@@ -30,6 +30,7 @@ from twisted.internet.defer import Deferred, DeferredLock
 from twisted.internet.interfaces import IAddress, IPushProducer
 from twisted.internet.task import LoopingCall, deferLater
 from twisted.python.failure import Failure
+from wsproto.utilities import LocalProtocolError
 from zope.interface import implementer
 
 from miniredis.server.protocol import SessionFactory
@@ -186,8 +187,15 @@ class Conversation:
             Deferred.fromCoroutine(run()).addErrback(self._failed).addCallback(self._replied, number)
 
     def _send(self, message: dict[str, object]) -> None:
-        if not self._is_over:
-            self._transport.sendTextMessage(json.dumps(message, separators=(",", ":")))
+        self._write(lambda: self._transport.sendTextMessage(json.dumps(message, separators=(",", ":"))))
+
+    def _write(self, send_frame: Callable[[], None]) -> None:
+        """Twisted does not report the close frame of the page, only the end of the connection a little later."""
+        try:
+            if not self._is_over:
+                send_frame()
+        except LocalProtocolError:
+            self._is_over = True
 
     def _router(self, name: str) -> Router:
         if name not in LANES:
@@ -334,16 +342,15 @@ class Conversation:
         if self._is_over:
             return
         self._heard = False
-        self._transport.ping()
+        self._write(self._transport.ping)
 
     def _logged_out(self) -> None:
         self._end(LOGGED_OUT)
 
     def _end(self, code: int) -> None:
         """Close the WebSocket from this side: nothing is sent afterwards, though more messages may arrive."""
-        if not self._is_over:
-            self._is_over = True
-            self._transport.loseConnection(code)
+        self._write(lambda: self._transport.loseConnection(code))
+        self._is_over = True
 
 
 async def _as_message[Asked](run: Callable[[Asked], Coroutine[Any, Any, object]], asked: Asked) -> dict[str, object]:

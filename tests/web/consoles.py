@@ -113,7 +113,7 @@ class WebSocket:
     def send_text(self, text: str) -> None:
         self.visit.protocol.dataReceived(self.wire.send(TextMessage(text)))
 
-    def send_event(self, event: BytesMessage | Pong) -> None:
+    def send_event(self, event: BytesMessage | CloseConnection | Pong) -> None:
         self.visit.protocol.dataReceived(self.wire.send(event))
 
     def received(self) -> list[Any]:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import gc
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
-from wsproto.events import BytesMessage, Pong
+from twisted.logger import capturedLogs
+from wsproto.events import BytesMessage, CloseConnection, Pong
 
 from miniredis.resp.errors import ReplyError
 from miniredis.web.conversation import BAD_MESSAGE, LOGGED_OUT, MAX_EVENTS, MAX_WAITING
@@ -35,6 +37,18 @@ def test_commands_get_their_replies_as_json(page: WebSocket) -> None:
     assert page.call("LPUSH", "k", "v")["error"].startswith("WRONGTYPE")
     assert page.call("SET", {"b64": "//4="}, 12) == {"ok": "OK"}
     assert page.call("KEYS", "*") == ["k", {"b64": "//4="}]
+
+
+def test_nothing_is_sent_between_the_close_frame_of_the_page_and_the_end_of_the_connection(page: WebSocket) -> None:
+    page.send({"id": 1, "lane": "line", "argv": ["BLPOP", "list", "1"]})
+    page.send_event(CloseConnection(1001))
+    gc.collect()
+    with capturedLogs() as events:
+        for _ in range(10):
+            page.under_test.advance(15)
+        gc.collect()
+    assert not [each for each in events if "log_failure" in each]
+    assert page.received() == [] and page.closed == 1001
 
 
 def test_a_command_can_select_its_database(page: WebSocket) -> None:
