@@ -15,7 +15,7 @@ from collections.abc import Container
 from miniredis.config.config import Config
 from miniredis.config.directive import Directive
 from miniredis.config.reader import MARKER as MARKER
-from miniredis.config.reader import OWN_LINE, ConfigError, FindFiles, Line, expand_includes, read_lines
+from miniredis.config.reader import ConfigError, FindFiles, Line, expand_includes, read_lines
 from miniredis.resp.quoting import quote
 
 
@@ -28,8 +28,7 @@ def written_word(word: bytes) -> bytes:
 
 def written_line(name: str, words: list[bytes]) -> bytes:
     """A line of a file."""
-    line = b" ".join([name.encode(), *(written_word(word) for word in words)])
-    return OWN_LINE[:3] + line if line.startswith(OWN_LINE[3:]) else line
+    return b" ".join([name.encode(), *(written_word(word) for word in words)])
 
 
 class Baseline:

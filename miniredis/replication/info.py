@@ -48,7 +48,6 @@ def replication_fields(replication: ServerReplication) -> Fields:
     fields.append(("replica_has_led", int(history.has_led)))
     keeps_writes = replication.keeps_own_writes()
     fields.append(("primary_keeps_writes", -1 if keeps_writes is None else int(keeps_writes)))
-    fields.append(("primary_written_after", -1 if engine.role.is_replica else history.written_after()))
     fields.append(("connected_slaves", len(primary.replicas)))
     fields.append(("replicas_waiting_psync", 0))  # no snapshot uses a connection of its own
     if config.int("min-replicas-to-write") > 0 and config.int("min-replicas-max-lag") > 0:

@@ -98,12 +98,10 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     judged = {each: objection(sentinel, primary, each, now_ms) for each in primary.replicas.values()}
     good = [each for each, found in judged.items() if found is None]
     current = {each.origin for each in good if each.was_in_step and each.origin and not each.differs}
-    good = [each for each in good if not (each.has_missed_failover and each.origin in current)]
+    good = [each for each in good if not (each.has_missed_failover() and each.origin in current)]
     if (best := _best(good, _rank)) is not None:
-        history, _ = best.position()
-        set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES]
-        set_back = [each for each in set_back if each.reached or each.position()[0] in (history, primary.position()[0])]
-        return _best([best, *(each for each in set_back if best.likely_offset() < each.offset_beside(history))], _rank)
+        set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES and each.reached]
+        return _best([best, *(each for each in set_back if best.likely_offset() < each.offset)], _rank)
     holders = holders_of_data(sentinel, primary, now_ms)
     if not (is_forced and primary.is_down) or (holders and Objection.OUTDATED not in map(judged.get, holders)):
         return None

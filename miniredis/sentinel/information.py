@@ -30,7 +30,7 @@ class Information:
         self.loaded_offset = 0
         #: Whether its data has come from the address that it follows now.
         self.is_copy = False
-        self.keys = self.expiring_keys = 0
+        self.keys = 0
         #: The replication ID before the present one, and the offsets of the first write after it and of the last one.
         self.second_id = b""
         self.second_offset = self.own_offset = 0
@@ -39,8 +39,6 @@ class Information:
         self.has_log = self.is_loading = self.is_paused = False
         #: Whether it has files and a write since its promotion; None if it has started as a primary.  Redis: False.
         self.keeps_writes: bool | None = False
-        #: An offset just before its last write under the present ID; -1 without one, None if it does not tell.
-        self.written_after: int | None = None
         #: Whether it has been the primary of a replica since it was last in step.
         self.has_led = False
         self.sync = SyncFacts()
@@ -60,9 +58,6 @@ class Information:
         self.is_over_limit = False
         self.differs = False
 
-    def lasting_keys(self) -> int:
-        return self.keys - self.expiring_keys
-
     def has_lost_stream(self) -> bool:
         """Whether it has no offset although it has no log.  Redis reports 1; the snapshot of a FLUSHALL has none."""
         if self.origin is not None:
@@ -78,8 +73,7 @@ class Information:
     def offsets(self) -> dict[bytes, int]:
         """How far its data reaches in each of its replication IDs."""
         earlier = {self.second_id: self.second_offset - 1} if self.second_offset > 0 else {}
-        loaded = {self.synced_id: self.loaded_offset} if self.loaded_offset else {}
-        return loaded | earlier | {self.sync.replication_id: self.own_offset}
+        return earlier | {self.sync.replication_id: self.own_offset}
 
     def was_in_step(self) -> bool:
         """Whether its data has come over its present link.  Redis reports -1 for a link that has never been up."""
@@ -145,15 +139,12 @@ def read_information(text: bytes) -> Information:
             found.is_copy = value == b"1"
         elif name == b"primary_keeps_writes":
             found.keeps_writes = None if value == b"-1" else value == b"1"
-        elif name == b"primary_written_after":
-            found.written_after = _number(value)
         elif name == b"replica_has_led":
             found.has_led = value == b"1"
         elif name == b"replica_data_origin":
             found.origin = value[:40]
         elif name.startswith(b"db") and value.startswith(b"keys="):
             found.keys += _number(value.removeprefix(b"keys=").partition(b",")[0])
-            found.expiring_keys += _number(value.partition(b",expires=")[2].partition(b",")[0])
         elif name.startswith(b"problem"):
             found.is_over_limit |= value.startswith(b"kind=replica_over_limit,")
             found.differs |= value.startswith(b"kind=replica_differs,")

@@ -12,7 +12,6 @@ from enum import StrEnum
 from typing import Final, Protocol
 
 from miniredis.resp.errors import ReplyError
-from miniredis.sentinel.last_write import LastWrite, Position
 
 #: No replication offset is higher.
 MAX_OFFSET: Final = 2**63 - 1
@@ -297,11 +296,9 @@ class Instance:
         self.holders: set[str] = set()
         #: The number of its keys; None before the first INFO.
         self.keys: int | None = None
-        #: Those without an expiry.
-        self.lasting_keys: int = 0
+        self.is_loading = False
         #: Whether CLIENT PAUSE holds its writes.
         self.is_paused = False
-        self.is_loading = False
         #: Whether it has restarted since it was last in step.
         self.has_restarted = False
         #: Whether it has restarted from a log, after it was in step until the primary ended.
@@ -314,23 +311,24 @@ class Instance:
         self.has_missed_keys = False
         #: Likewise whether the primary had none, in the history of this replica: any keys here have been deleted there.
         self.has_missed_flush = False
-        #: The primary's position when it first did not list this replica; None while it does.
-        self.left_at: Position | None = None
-        #: Whether it has not followed the present primary yet, so that its offset counts writes to an earlier one.
-        self.has_missed_failover = False
+        #: Whether this primary has ever listed it as online, with an acknowledged offset, or its record says so.
+        self.was_online = False
+        #: Whether it was known before the last failover, and whether it lacked stored writes then already.
+        self.is_inherited = self.lacks_earlier_writes = False
         #: Whether it has shown an origin, and has not been in step without one since, as after a rollback to 0.8.
         self.had_origin = False
         #: As `Information.offsets`: at its last INFO, and at the last one at which it was in step.
         self.offsets: dict[bytes, int] = {}
         self.reached: dict[bytes, int] = {}
-        #: Of a primary: its counts of writes and of snapshots.
-        self.changes = self.saves = 0
-        #: Of a primary: its last write, and the last one in its files.  They outlast restarts and failovers.
-        self.last_write: LastWrite | None = None
-        self.stored_write: LastWrite | None = None
-        #: The one that was last saved for its own sake; when; and the number of such saves since a replica has left.
-        self.saved_write: LastWrite | None = None
-        self.write_saved_ms = self.write_saves = 0
+        #: Of a primary: its count of writes.  For its replication IDs: an offset after which its log has got one.
+        self.changes: int = 0
+        self.logged_after: dict[bytes, int] = {}
+        #: Of a primary: whether it was seen to get a write, and to keep files besides.
+        self.has_written = self.has_stored = False
+        #: Of a primary: whether it has reported a write since its promotion, and keeps files.
+        self.has_told_write = False
+        #: Of a primary: the replication IDs that it has shown since the last failover.
+        self.own_ids: set[bytes] = set()
         #: Of a primary: its last INFO has shown no write that its predecessor would delete.
         self.keeps_no_writes = False
         self.is_over_limit = self.differs = False
@@ -410,37 +408,33 @@ class Instance:
         return self.has_missed_keys or (has_left and primary.keys != 0)
 
     def has_lost_writes(self) -> bool:
-        """Whether this replica has come back with data that lacks a write in the primary's files.
+        """Whether this replica has come back with files that lack writes in those of the primary.
 
-        A former primary lacks each write of its successor, so for it the sentinel must know that there is none.  A
-        member of the primary's synchronous group fetches what it lacks.
+        One that has never been in step with this primary, as its predecessor, lacks them all.  For the others, a lower
+        offset alone does not show it, since pings and hellos count in that too.  A primary without files may come back
+        with less still.  A member of the primary's synchronous group fetches what it lacks.
         """
-        primary = self.primary
-        if primary is None or self.was_in_step or (self.sync.takes_part() and primary.sync.needed):
+        if self.primary is None or self.was_in_step or (self.sync.takes_part() and self.primary.sync.needed):
             return False
-        if self.has_led and self.follows_primary() and not (primary.keeps_no_writes or self.reached):
-            return True
-        write = primary.stored_write
-        if write is None:
-            return False
-        positions = self._positions({*primary.histories, *write.histories(), self.synced_id})
-        if self.lasting_keys == write.lasting_keys and (self.keys == 0 or write.history in dict(positions)):
-            return False  # the writes may have left no trace, like a lock, and Redis would fail over without a loss
-        is_other = self.origin and write.origin and self.origin != write.origin
-        if is_other and not self.has_other_origin(is_sure=False):
-            return False  # the primary has lost that data, and this may be the only copy
-        if self.has_led and not self.reached and set(write.histories()).isdisjoint(self.offsets):
-            return True  # its offset counts what it has had as a primary before the sentinel knew of it
-        return write.is_missing_at(positions)
+        if not (self.reached or self.was_online):
+            is_predecessor = self.has_led and self.follows_primary()  # its own record shows this, to any sentinel
+            may_be_behind = is_predecessor and not self.primary.keeps_no_writes
+            # Without a record, a replica may have been in step before this sentinel started.
+            may_be_behind |= self.primary.has_told_write and (self.origin is not None or self.is_inherited)
+            return self.primary.has_stored or self.lacks_earlier_writes or may_be_behind
+        logged_after = self.primary.logged_after
+        known = [(history, offset) for history, offset in self.offsets.items() if history in logged_after]
+        # It is set back also at the very end of a history, if it had gone on to the next.
+        reached = self.reached if next(reversed(self.reached), None) in self.offsets else {}
+        return len(known) > 0 and all(
+            offset <= logged_after[history] and offset < reached.get(history, MAX_OFFSET) for history, offset in known
+        )
 
-    def _positions(self, histories: set[bytes]) -> list[Position]:
-        """How far its data reaches at most.  A Redis that has restarted from a log does not tell."""
-        told = [each for each in self.offsets.items() if each[0] in histories]
-        if not told and self.left_at is not None and self.synced_id in (b"", self.left_at[0]):
-            return [self.left_at]
-        return told or ([(self.synced_id, MAX_OFFSET)] if self.synced_id else [])
+    def has_missed_failover(self) -> bool:
+        """Whether it has not followed the present primary yet, so that its offset counts writes to an earlier one."""
+        return self.is_inherited and not (self.reached or self.was_online)
 
-    def position(self) -> Position:
+    def position(self) -> tuple[bytes, int]:
         """The replication ID and the offset of its data."""
         return (self.synced_id, self.loaded_offset) if self.loaded_offset else (self.sync.replication_id, self.offset)
 

@@ -13,7 +13,6 @@ from typing import Final, Protocol
 
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel.instances import (
-    MAX_OFFSET,
     Address,
     Channel,
     FailoverStep,
@@ -287,8 +286,9 @@ class Sentinel:
         primary.is_forced = primary.is_coordinated = False
         primary.promoted = primary.fence = None
         primary.sync = SyncFacts()
-        primary.offsets, primary.keeps_no_writes = {}, False
-        primary.last_write = primary.stored_write = None
+        primary.offsets, primary.logged_after = {}, {}
+        primary.has_written = primary.has_stored = primary.has_told_write = primary.keeps_no_writes = False
+        primary.own_ids = set()
         primary.run_id = b""
         primary.info = b""
         primary.info_ms = 0
@@ -299,15 +299,15 @@ class Sentinel:
         """Change the address of a primary; the old address becomes that of a replica."""
         servers = [*primary.replicas.values(), primary]
         places = {each: each.address for each in servers if not each.address.is_same(address)}
-        end, writes = (primary.sync.replication_id, MAX_OFFSET), (primary.last_write, primary.stored_write)
+        behind = [each for each in places if not each.reached and each.has_lost_writes()]
         had_origin = any(each.had_origin for each in servers if each not in places)
         self.reset(primary, now_ms, keep_sentinels=True)
-        primary.address, (primary.last_write, primary.stored_write) = address, writes
+        primary.address = address
         for known, place in places.items():
             replica = self.add_replica(primary, place, now_ms)
             if replica is not None:
-                replica.was_primary, replica.has_missed_failover = known is primary, True
-                replica.left_at = known.left_at or end
+                replica.was_primary, replica.is_inherited = known is primary, True
+                replica.lacks_earlier_writes = known in behind
                 # A failover changes nothing about whose data a server has.
                 replica.had_origin, replica.is_new = known.had_origin, known.is_new
                 replica.has_strayed = known.has_strayed

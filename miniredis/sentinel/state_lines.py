@@ -1,6 +1,6 @@
 """The `sentinel` lines of the configuration file: settings by the operator and the discovered state.
 
-The format is that of redis-sentinel, so that both can use the same file.  `last-write` is a comment there.
+The format is that of redis-sentinel, so that both can use the same file.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from miniredis.config.reader import ConfigError
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import parse_int64
 from miniredis.sentinel.instances import Address, Instance
-from miniredis.sentinel.last_write import LastWrite
 from miniredis.sentinel.options import ALIASES, GLOBAL_OPTIONS, PRIMARY_OPTIONS, Invalid
 from miniredis.sentinel.state import Sentinel, address_text
 from miniredis.sentinel.timing import DEFAULTS
@@ -150,16 +149,6 @@ def _read_known_sentinel(sentinel: Sentinel, words: list[bytes], now_ms: int) ->
         sentinel.add_sentinel(primary, words[3], address, now_ms)
 
 
-def _read_last_write(sentinel: Sentinel, words: list[bytes], now_ms: int) -> None:
-    """The line outlasts its primary if that was removed by hand, or by a redis-sentinel."""
-    if (primary := sentinel.primaries.get(words[0].decode("latin-1"))) is not None:
-        older, later = (tuple(filter(None, each.split(b","))) for each in words[4:6])
-        write = LastWrite(
-            words[1], _number(words[2], "offset", least=-1), words[3], older, later, _number(words[6], "number of keys")
-        )
-        primary.last_write = primary.stored_write = write
-
-
 _READERS: Final[dict[str, tuple[tuple[int, ...], _Reader]]] = {
     "myid": ((1,), _read_my_id),
     "deny-scripts-reconfig": ((1,), _read_denial),
@@ -170,7 +159,6 @@ _READERS: Final[dict[str, tuple[tuple[int, ...], _Reader]]] = {
     "known-replica": ((3,), _read_known_replica),
     "known-slave": ((3,), _read_known_replica),
     "known-sentinel": ((3, 4), _read_known_sentinel),
-    "last-write": ((7,), _read_last_write),
 }
 
 
@@ -209,19 +197,6 @@ def _primary_lines(sentinel: Sentinel, primary: Instance) -> list[list[bytes]]:
         places.pop(address_text(place.host, place.port), None)
     for each in places.values():
         lines.append([b"known-replica", name, each.host.encode("latin-1"), b"%d" % each.port])
-    if (write := primary.stored_write) is not None:
-        others = map(b",".join, (write.older, write.later))
-        lines.append(
-            [
-                b"last-write",
-                name,
-                write.history,
-                b"%d" % write.offset,
-                write.origin,
-                *others,
-                b"%d" % write.lasting_keys,
-            ]
-        )
     for other in primary.sentinels.values():
         if other.address.port:
             host = other.address.host.encode("latin-1")

@@ -7,15 +7,12 @@ Everything else happens when a reply or a hello arrives.
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Status
 from miniredis.sentinel import failover, quorum
 from miniredis.sentinel.hello import CHANNEL, Hello, parse_hello
 from miniredis.sentinel.information import Information, read_information
-from miniredis.sentinel.instances import Address, Channel, FailoverStep, Instance, Role, error_text
-from miniredis.sentinel.last_write import LastWrite
+from miniredis.sentinel.instances import MAX_OFFSET, Address, Channel, FailoverStep, Instance, Role, error_text
 from miniredis.sentinel.state import Sentinel, address_text, ignore
 from miniredis.sentinel.timing import RECONNECT_SILENT_MS
 
@@ -27,9 +24,6 @@ PATIENCE_PERIODS = 4
 FRESH_PERIODS = 3
 #: Send INFO again if there was no reply for this long.
 INFORMATION_PATIENCE_MS = 500
-#: So many writes that a replica misses are saved at once; further ones at most once in this period.
-PROMPT_SAVES = 10
-SAVE_PERIOD_MS = 60_000
 
 
 def tick(sentinel: Sentinel, now_ms: int) -> None:
@@ -230,8 +224,11 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
         )
     ):
         info_period_ms = min(info_period_ms, 1000)
-    if any(each.left_at or not (each.is_connected and each.primary_link_up) for each in instance.replicas.values()):
-        info_period_ms = min(info_period_ms, 1000)  # to see the writes that this replica will lack
+    for replica in instance.replicas.values():
+        if not (replica.is_connected or replica.keys or replica.has_missed_keys):
+            info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica will lack
+        if not (replica.reached or replica.was_online or instance.has_stored or instance.has_told_write):
+            info_period_ms = min(info_period_ms, 1000)  # likewise the first stored write
     ping_period_ms = min(instance.settings.down_after_ms, timing["ping-period"])
     is_due = instance.kind != Role.SENTINEL and (not instance.info_ms or now_ms - instance.info_ms > info_period_ms)
     if is_due and not _is_waiting_for_information(instance, now_ms):
@@ -360,10 +357,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
             replica.has_missed_keys = information.keys > 0 and not is_online
             is_left = not is_online and information.sync.replication_id == replica.position()[0]
             replica.has_missed_flush = is_left and information.keys == 0 and not information.is_loading
-            if any(replica.address.is_at(host, port) for host, port in information.acknowledging):
-                replica.left_at, replica.has_missed_failover = None, False
-            elif replica.left_at is None and not information.is_loading:
-                replica.left_at, instance.write_saves = (information.sync.replication_id, information.own_offset), 0
+            replica.was_online |= any(replica.address.is_at(host, port) for host, port in information.acknowledging)
     watched = instance.primary or instance
     shares_history = information.sync.replication_id == watched.sync.replication_id
     if information.primary_link_up or shares_history:
@@ -372,15 +366,13 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         instance.has_missed_keys = instance.has_missed_flush = False
     follows = watched.address.is_at(information.primary_host, information.primary_port)
     if instance is watched:
-        _take_writes(instance, information)
-        _save_write(sentinel, instance, now_ms)
+        _take_logged_writes(instance, information)
         for replica in instance.replicas.values():
             replica.has_outlived_primary = False
     # A replica that has had the data returns with other data from the primary: that has changed since its last INFO.
     is_unseen = instance.name in watched.holders and information.origin not in watched.origins
     is_copy = follows and (information.has_synced is True or (is_unseen and information.is_copy))
-    instance.keys, instance.lasting_keys = information.keys, information.lasting_keys()
-    instance.is_paused = information.is_paused
+    instance.keys, instance.is_paused = information.keys, information.is_paused
     instance.has_lost_stream, instance.is_loading = information.has_lost_stream(), information.is_loading
     instance.was_in_step = follows and information.was_in_step()
     instance.has_restarted &= not instance.was_in_step
@@ -392,10 +384,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     if instance is not watched:
         instance.histories, instance.has_led = information.histories(), information.has_led
         instance.synced_id, instance.loaded_offset = information.synced_id, information.loaded_offset
-        if instance.was_in_step or watched.sync.replication_id in {information.synced_id, *instance.histories} - {b""}:
-            instance.has_missed_failover = False
-        if follows and information.primary_link_up:
-            instance.left_at = None
+        instance.was_online |= bool(watched.own_ids & {information.synced_id, *instance.histories} - {b""})
     is_holder = bool(information.histories() & watched.histories)
     if is_holder or information.origin in watched.origins - {b""}:
         watched.holders.add(address_text(instance.address.host, instance.address.port))
@@ -450,61 +439,29 @@ def _has_outlived_primary(replica: Instance) -> bool:
     return 0 < primary.link.closed_ms <= replica.link.closed_ms
 
 
-def _take_writes(primary: Instance, information: Information) -> None:
-    """Note the primary's last write, and the last one in its files.
+def _take_logged_writes(primary: Instance, information: Information) -> None:
+    """Note that a write has come after the offset of the last INFO, and after all earlier histories.
 
-    A server that makes snapshots also saves when it stops, so it may keep any write of its present history.  It has
-    done so if it restarts with that history.
+    A snapshot resets the count of writes, so more keys count too.  Fewer keys may have expired.
     """
-    if information.is_loading:
-        return
-    earlier, stored = (_kept(each, primary, information) for each in (primary.last_write, primary.stored_write))
-    last = _new_write(primary, information, earlier) or earlier
-    is_restart = information.sync.replication_id not in primary.offsets and information.second_id in primary.offsets
-    if information.has_log or (information.saves and not information.changes):
-        stored = last
-    elif information.saves > primary.saves or is_restart:
-        stored = earlier or stored
-    if last is not None and information.saves and (stored is None or stored.history != last.history):
-        stored = replace(last, offset=min(last.offset, max(information.second_offset, 0) - 1))
-    primary.last_write = last
-    primary.stored_write = stored and replace(stored, lasting_keys=information.lasting_keys())
-    primary.changes, primary.saves = information.changes, information.saves
+    history, last_history = information.sync.replication_id, next(reversed(primary.offsets), None)
+    is_same = information.role == Role.PRIMARY and history in primary.offsets
+    has_grown = is_same and (information.changes > primary.changes or information.keys > (primary.keys or 0))
+    if not (information.has_log and is_same):
+        primary.logged_after = {}
+    elif has_grown:
+        primary.logged_after = dict.fromkeys(primary.histories, MAX_OFFSET) | {history: primary.offsets[history]}
+    if information.role != Role.PRIMARY or information.origin != primary.origin or information.lacks_data:
+        # It may have restarted without its files.
+        primary.has_written = primary.has_stored = primary.has_told_write = False
+    primary.has_written |= has_grown
+    primary.has_told_write |= information.keeps_writes is True and (information.has_log or information.saves > 0)
+    primary.own_ids.add(history)
     primary.keeps_no_writes = information.keeps_writes is False
-
-
-def _save_write(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
-    """Save each new history, and the writes that a replica misses: the first ones at once, later ones now and then."""
-    write, saved = primary.stored_write, primary.saved_write
-    is_due = primary.write_saves < PROMPT_SAVES or now_ms - primary.write_saved_ms > SAVE_PERIOD_MS
-    is_missed = write != saved and any(each.left_at for each in primary.replicas.values())
-    if (is_missed and is_due) or (write and write.histories()) != (saved and saved.histories()):
-        primary.saved_write, primary.write_saved_ms, primary.write_saves = write, now_ms, primary.write_saves + 1
-        sentinel.save()
-
-
-def _kept(write: LastWrite | None, primary: Instance, information: Information) -> LastWrite | None:
-    """An earlier write, unless a restart or a failover has lost it."""
-    if write is None or information.role != Role.PRIMARY or information.lacks_data:
-        return None
-    if write.origin and information.origin and write.origin != information.origin:
-        return None
-    history = information.sync.replication_id
-    past = [each for each in information.offsets().items() if each[0] in write.histories()]
-    is_lost = write.is_missing_at(past) and history not in (write.history, *write.later)
-    return None if is_lost else write.continued_in(history)
-
-
-def _new_write(primary: Instance, information: Information, earlier: LastWrite | None) -> LastWrite | None:
-    """Other servers show a write since the last INFO by their counts.  A snapshot resets one, and keys may expire."""
-    history, offset = information.sync.replication_id, information.written_after
-    if offset is None:
-        has_grown = information.changes > primary.changes or information.keys > (primary.keys or 0)
-        offset = primary.offsets.get(history, -1) if has_grown else -1
-    if offset < 0 or information.role != Role.PRIMARY:
-        return None
-    known = [*sorted(primary.histories), *(earlier.histories() if earlier else [])]
-    return LastWrite(history, offset, information.origin or b"").after(known)
+    # A server that makes snapshots also saves when it stops.  That shows only if it restarts with its last history.
+    has_reloaded = information.second_id == last_history
+    primary.has_stored |= primary.has_written and (information.has_log or information.saves > 0 or has_reloaded)
+    primary.changes = information.changes
 
 
 def _take_replication(instance: Instance, information: Information, now_ms: int) -> None:

@@ -84,7 +84,6 @@ OWN_FIELDS: Final = (
     "replica_is_copy",
     "replica_has_led",
     "primary_keeps_writes",
-    "primary_written_after",
     "replica_has_synced",
     "replica_data_origin",
 )

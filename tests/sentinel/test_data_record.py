@@ -729,34 +729,25 @@ async def test_an_operator_promotes_an_old_snapshot_before_a_replica_without_dat
     await empty.repeat("GET first", "b'1'", within_s=60)
 
 
-@pytest.mark.parametrize("files", ["snapshot", "log", "running"])
+@pytest.mark.parametrize("files", ["snapshot", "log"])
 async def test_an_old_snapshot_is_promoted_if_the_other_replica_is_older_still(site, files):
-    """If both have restarted, the loss of the primary's last writes needs an order."""
     primary = await site.start(**LOG)
-    old, behind = (
-        await site.start_replica(primary),
-        await site.start_replica(primary, **(LOG if files == "log" else {})),
-    )
+    old, behind = await site.start_replica(primary), await site.start_replica(primary, **FILES[files][0])
     await primary.run("SET first 1", "WAIT 2 0")
     sentinel = await site.start_sentinel(primary)
     await behind.run("SAVE")
-    if files == "running":
-        await cut_off(behind)
-    else:
-        behind.kill()
+    behind.kill()
     await primary.run("SET second 2", "WAIT 1 0")
     await old.run("SAVE")
-    await primary.run("INCR third", "WAIT 1 0")
-    await site.sleep(2)
+    for _ in range(2):
+        await site.sleep(11)
+        await primary.run("INCR third", "WAIT 1 0")
     primary.kill()
     old.kill()
     await old.boot()
-    if files != "running":
-        await behind.boot()
-        await site.until(lambda: "no-good-slave" in sentinel.log())
-        await sentinel.repeat("SENTINEL FAILOVER m", within_s=20)
-    assert await elected(site, old, behind) is old
-    await old.repeat("GET second", "b'2'")
+    await behind.boot()
+    await behind.repeat("GET second", "b'2'", within_s=60)
+    assert "no-good-slave" not in sentinel.log()
 
 
 async def test_an_old_snapshot_is_promoted_rather_than_an_older_one_beside_a_log(site):
@@ -2685,88 +2676,22 @@ async def test_a_complete_replica_counts_although_the_sentinel_has_restarted_whi
         await old.shows(30, role="master")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("files", ["snapshot", "log"])
-@pytest.mark.parametrize("has_written", [True, False], ids=["write", "idle"])
-@pytest.mark.parametrize("story", ["at once", "later", "primary restarts", "sentinel restarts", "power cut", "redis"])
-async def test_a_replica_that_was_down_does_not_delete_the_writes_logged_meanwhile(site, files, has_written, story):
-    def as_of_redis(text):
-        return read_information(re.sub(rb"(replica_(data|has|is|loaded)|primary)_.*\n", b"", text))
-
-    with patch("miniredis.sentinel.watch.read_information", as_of_redis if story == "redis" else read_information):
-        primary = await site.start(**LOG)
-        replica = await site.start_replica(primary, **FILES[files][0])
-        sentinel = await site.start_sentinel(primary)
-        await site.sleep(5)  # hellos raise the offset, but are not logged
-        await primary.run("SET k old", "WAIT 1 0")
-        await replica.run(FILES[files][1])
-        replica.kill()
-        await site.sleep(0 if story == "at once" else 15)
-        if has_written:
-            await primary.run("SET later confirmed")
-        await site.sleep(2)
-        if story == "primary restarts":
-            await restart(primary)
-        if story == "sentinel restarts":
-            await restart(sentinel)
-        await site.sleep(3)
-        primary.kill()
-        if story == "power cut":
-            await restart(sentinel)
-        await replica.boot()
-        await site.sleep(20)
-        assert replica.is_primary != has_written
-        if has_written:
-            await primary.boot()
-            await replica.repeat("GET later", "b'confirmed'", within_s=30)
-
-
-@pytest.mark.medium
-@pytest.mark.parametrize("newer", ["primary", "replica"])
-async def test_a_restarted_replica_does_not_replace_a_later_snapshot_of_the_primary(site, newer):
-    primary, replica = await start_pair(site)
+@pytest.mark.parametrize("missed", ["SET lock 1 PX 1500", "SET lock 1", "RPUSH queue job"])
+async def test_a_replica_that_has_only_been_down_is_promoted_as_by_redis(site, files, missed):
+    """The sentinel cannot know that such a write has left a trace: the primary may undo it in its last moment."""
+    primary = await site.start(**LOG)
+    replica = await site.start_replica(primary, **(LOG if files == "log" else {"save": "3600 1"}))
     await site.start_sentinel(primary)
-    for server in (replica, primary) if newer == "primary" else (primary, replica):
-        await primary.run(f"SET {server.host} v", "WAIT 1 0")
-        await server.run("SAVE")
-        await site.sleep(11)
-    primary.kill()
-    await restart(replica)
-    await site.sleep(20)
-    assert replica.is_primary == (newer == "replica")
-
-
-@pytest.mark.parametrize(
-    ("before", "missed", "is_promoted"),
-    [
-        ("PING", ["RPUSH queue job", "LPOP queue"], True),
-        ("SET k v", ["RPUSH queue job", "LPOP queue"], True),
-        ("SET k v", ["SET lock 1 NX PX 1500"], True),
-        ("SET earlier 1 PX 4000", ["SET lock 1 NX PX 1500"], True),
-        ("SET k v", ["SELECT 2", "FLUSHDB"], True),
-        ("SET k v", ["SET lock 1 NX PX 4500"], True),
-        ("MSET a 1 b 2", ["DEL a"], False),
-    ],
-)
-@pytest.mark.parametrize("forgets", [False, True], ids=["", "sentinel restarts"])
-async def test_a_restarted_replica_is_promoted_if_the_missed_writes_have_left_no_trace(
-    site, before, missed, is_promoted, forgets
-):
-    primary, replica = await start_pair(site, **LOG)
-    sentinel = await site.start_sentinel(primary)
-    await primary.run(before)
+    await primary.run("SET k v", "WAIT 1 0")
     await site.sleep(3)
     await replica.stop()
-    for command in [missed] if missed[0] == "SELECT 2" else [[each] for each in missed]:
-        await primary.run(*command)
-        await site.sleep(1.5)
-    await site.sleep(2)
+    await primary.run(missed)
+    await site.sleep(12)
+    await primary.run("DEL lock queue")
     primary.kill()
-    if forgets:
-        await restart(sentinel)
     await replica.boot()
-    await site.sleep(10)
-    assert replica.is_primary == is_promoted
+    await replica.shows(10, role="master")
 
 
 @pytest.mark.parametrize("files", ["snapshot", "log"])

@@ -1,4 +1,4 @@
-"""Seeded stories of restarts: a failover takes a server with every write if one runs, and no restarted one without."""
+"""Seeded stories of restarts: a failover takes a server with every write if one runs, and none that predates all."""
 
 from random import Random
 
@@ -18,6 +18,8 @@ class Story:
         self.site, self.random = site, Random(seed)
         #: Whether the primary or the sentinel has restarted since the last failover.
         self.is_forgotten = False
+        #: The servers that have been in step with the present primary.
+        self.followers = set()
 
     async def begin(self):
         self.primary = await self.site.start(**LOG)
@@ -32,6 +34,15 @@ class Story:
     def replicas(self):
         return [each for each in self.servers if each is not self.primary]
 
+    def note_followers(self):
+        self.followers |= {
+            each
+            for each in self.replicas()
+            if each.is_ready
+            and each.figure("replica_has_synced") == "1"
+            and each.figure("master_host") == self.primary.host
+        }
+
     async def pause(self):
         await self.site.sleep(self.random.choice([0, 0, 0.3, 2, 12]))
 
@@ -40,6 +51,7 @@ class Story:
         await self.site.sleep(0.01)
 
     async def end(self, server):
+        self.note_followers()
         self.is_forgotten |= server is self.sentinel
         if server.is_up and self.random.random() < 0.7:
             server.kill()
@@ -88,7 +100,6 @@ class Story:
         if self.random.random() < 0.3:
             await self.end(self.sentinel)
             await self.sentinel.boot()
-        stayed = [each for each in self.replicas() if each.is_up and each.figure("replica_has_synced") == "1"]
         for server in self.replicas():
             await self.boot(server)
         complete = [each for each in self.replicas() if keys and set(await each.run("KEYS *")) == keys]
@@ -103,7 +114,9 @@ class Story:
         else:
             is_logged, self.is_forgotten = has_log(self.primary), False
             self.primary = next(each for each in self.servers if each.host == chosen[-1].split()[-2])
-            assert self.primary in (complete or stayed) or not (complete or is_logged)
+            assert self.primary in complete or not complete
+            assert self.primary in complete or self.primary in self.followers or not is_logged
+            self.followers = set()
         await self.pause()
         return not chosen or self.primary in complete
 
