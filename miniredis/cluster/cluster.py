@@ -69,7 +69,7 @@ class Cluster(LocalNode):
         ]
         world.on_tick += [Orphans(self.ownership).tick, Resignation(self).tick]
         self.health = ClusterHealth(self)
-        world.first_write.announce = self.participant.positions.announce_change
+        world.on_first_write = self.participant.positions.announce_change
         self.participant.enter_problem = engine.problems.enter
         engine.role.node_options[RECORD_OPTION] = self._answer_inquiry
         engine.parts.add(self)

@@ -9,7 +9,6 @@ from collections.abc import Callable
 from random import Random
 
 from miniredis.cluster.endpoints import preferred_endpoint
-from miniredis.cluster.first_write import FirstWrite
 from miniredis.cluster.ownership.held_slots import HeldSlots
 from miniredis.cluster.ownership.record import Kind, SlotRecord, Transfer, parse_record, ranges_in, slots_of
 from miniredis.cluster.protocol.client_address import ClientAddress
@@ -23,6 +22,7 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_HELD_KEYS, GATE_LOADING
+from miniredis.dispatch.next_write import NextWrite
 from miniredis.dispatch.postponing.pause import FOR_FAILOVER, FOR_SLOT_MIGRATION
 from miniredis.dispatch.routing import Directory, Routing, cluster_down
 from miniredis.formats.notes import Notes
@@ -92,7 +92,10 @@ class EngineEnvironment(Environment):
         self._last_write = LastWrite()
         #: The count of writes for which `_last_write` holds.
         self._writes = 0
-        self.first_write = FirstWrite(engine.delivery, engine.time, engine.log)
+        #: Called in the turn after the first write since a failover.  The next tick would be too late: replicas may
+        #: have confirmed the write by then, and the primary may be dead.
+        self.on_first_write: Callable[[], None] = lambda: None
+        self._first_write = NextWrite(engine.delivery, self._schedule_first_write)
         #: The epoch in which this process has replaced its primary; 0 if it has not.
         self.promotion_epoch = 0
         #: With a bit for each slot: those of which clients read all keys here, those whose keys are leaving or arriving
@@ -306,8 +309,17 @@ class EngineEnvironment(Environment):
     def last_write(self) -> LastWrite:
         self.note_data_source()
         if len(self._last_write.histories) > 1 and not self.engine.role.is_replica:
-            self.first_write.watch()
+            self._first_write.watch()
         return self._last_write
+
+    def _schedule_first_write(self) -> None:
+        def announce() -> None:
+            try:
+                self.on_first_write()
+            except Exception as defect:
+                self.engine.log.defect("announcing the first write failed", defect)
+
+        self.engine.time.call_later(0, announce)
 
     def has_uncounted_writes(self) -> bool:
         return self.engine.role.replication is not None and self.engine.role.replication.has_uncounted_writes()

@@ -86,7 +86,7 @@ class Waits:
 
 def _may_have_written(session: Session) -> bool:
     command = session.last_command
-    return command is not None and (command.flags & (WRITE | MAY_REPLICATE) != 0 or command.name.lower() == b"exec")
+    return command is not None and (command.flags & (WRITE | MAY_REPLICATE) != 0 or command.name == b"exec")
 
 
 def _never(ctx: Context, key: bytes) -> object:

@@ -37,7 +37,7 @@ class Information:
         #: The writes since its last snapshot, the number of its snapshots, and whether it has an append-only file.
         self.changes = self.saves = 0
         self.has_log = self.is_loading = self.is_paused = False
-        #: Whether it has files and a write since its promotion; None if it has started as a primary.  Redis: False.
+        #: Whether it has files and a write since its promotion; None if it has started with one.  Redis: False.
         self.keeps_writes: bool | None = False
         #: Whether it has been the primary of a replica since it was last in step.
         self.has_led = False

@@ -287,7 +287,7 @@ class Sentinel:
         primary.promoted = primary.fence = None
         primary.sync = SyncFacts()
         primary.offsets, primary.logged_after = {}, {}
-        primary.has_written = primary.has_stored = primary.has_told_write = primary.keeps_no_writes = False
+        primary.has_written = primary.has_stored = primary.has_told_write = primary.keeps_writes = False
         primary.own_ids = set()
         primary.run_id = b""
         primary.info = b""

@@ -1,6 +1,6 @@
 """The `sentinel` lines of the configuration file: settings by the operator and the discovered state.
 
-The format is that of redis-sentinel, so that both can use the same file.
+The format is that of redis-sentinel, so that both can use the same file.  `keeps-writes` is a comment there.
 """
 
 from __future__ import annotations
@@ -149,6 +149,13 @@ def _read_known_sentinel(sentinel: Sentinel, words: list[bytes], now_ms: int) ->
         sentinel.add_sentinel(primary, words[3], address, now_ms)
 
 
+def _read_keeps_writes(sentinel: Sentinel, words: list[bytes], now_ms: int) -> None:
+    """The line is left over if an operator or a redis-sentinel has removed or replaced that primary."""
+    primary = sentinel.primaries.get(words[0].decode("latin-1"))
+    if primary is not None and primary.address.is_at(words[1].decode("latin-1"), _port(words[2])):
+        primary.keeps_writes = True
+
+
 _READERS: Final[dict[str, tuple[tuple[int, ...], _Reader]]] = {
     "myid": ((1,), _read_my_id),
     "deny-scripts-reconfig": ((1,), _read_denial),
@@ -159,6 +166,7 @@ _READERS: Final[dict[str, tuple[tuple[int, ...], _Reader]]] = {
     "known-replica": ((3,), _read_known_replica),
     "known-slave": ((3,), _read_known_replica),
     "known-sentinel": ((3, 4), _read_known_sentinel),
+    "keeps-writes": ((3,), _read_keeps_writes),
 }
 
 
@@ -197,6 +205,8 @@ def _primary_lines(sentinel: Sentinel, primary: Instance) -> list[list[bytes]]:
         places.pop(address_text(place.host, place.port), None)
     for each in places.values():
         lines.append([b"known-replica", name, each.host.encode("latin-1"), b"%d" % each.port])
+    if primary.keeps_writes and place is primary.address:
+        lines.append([b"keeps-writes", name, place.host.encode("latin-1"), b"%d" % place.port])
     for other in primary.sentinels.values():
         if other.address.port:
             host = other.address.host.encode("latin-1")

@@ -367,6 +367,10 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     follows = watched.address.is_at(information.primary_host, information.primary_port)
     if instance is watched:
         _take_logged_writes(instance, information)
+        keeps_writes = information.keeps_writes is not False and not information.lacks_data
+        if keeps_writes != instance.keeps_writes and not information.is_loading:
+            instance.keeps_writes = keeps_writes
+            sentinel.save()
         for replica in instance.replicas.values():
             replica.has_outlived_primary = False
     # A replica that has had the data returns with other data from the primary: that has changed since its last INFO.
@@ -457,7 +461,6 @@ def _take_logged_writes(primary: Instance, information: Information) -> None:
     primary.has_written |= has_grown
     primary.has_told_write |= information.keeps_writes is True and (information.has_log or information.saves > 0)
     primary.own_ids.add(history)
-    primary.keeps_no_writes = information.keeps_writes is False
     # A server that makes snapshots also saves when it stops.  That shows only if it restarts with its last history.
     has_reloaded = information.second_id == last_history
     primary.has_stored |= primary.has_written and (information.has_log or information.saves > 0 or has_reloaded)

@@ -2767,3 +2767,29 @@ async def test_a_replica_that_pauses_writes_stays_a_candidate(site):
     assert sentinel.log().count("+sdown") == downs
     primary.kill()
     await replica.shows(5, role="master")
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("files", ["log", "save points"])
+@pytest.mark.parametrize("has_written", [False, True], ids=["idle", "write"])
+@pytest.mark.parametrize("story", ["successor stops", "successor crashes twice", "sentinel restarts", "both restart"])
+async def test_a_former_primary_is_refused_only_for_a_write_of_its_successor(site, files, has_written, story):
+    settings = LOG if files == "log" else {"save": "3600 1"}
+    old, new = await start_pair(site, **settings)
+    await old.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(old)
+    await old.stop()
+    await site.until(lambda: "+switch-master" in sentinel.log(), 20)
+    await sentinel.run("SENTINEL SET m down-after-milliseconds 3000")
+    await site.sleep(3)
+    await new.run(*["SET k confirmed"] * has_written, "PING" if files == "log" else "SAVE")
+    for _ in range(2 if "twice" in story else story != "sentinel restarts"):
+        await new.stop() if "stops" in story else new.kill()
+        await new.boot(replicaof=None)
+    await site.sleep(3)
+    new.kill()
+    if "successor" not in story:
+        await restart(sentinel)
+    await old.boot(replicaof=None if "both" in story else f"{new.host} 6379")
+    await site.sleep(15)
+    assert (old.host in str(await sentinel.run("SENTINEL GET-MASTER-ADDR-BY-NAME m"))) != has_written

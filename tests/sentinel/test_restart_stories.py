@@ -16,8 +16,6 @@ class Story:
 
     def __init__(self, site, seed):
         self.site, self.random = site, Random(seed)
-        #: Whether the primary or the sentinel has restarted since the last failover.
-        self.is_forgotten = False
         #: The servers that have been in step with the present primary.
         self.followers = set()
 
@@ -52,7 +50,6 @@ class Story:
 
     async def end(self, server):
         self.note_followers()
-        self.is_forgotten |= server is self.sentinel
         if server.is_up and self.random.random() < 0.7:
             server.kill()
         elif server.is_up:
@@ -79,7 +76,6 @@ class Story:
                 await self.site.sleep(1.2)  # the sentinel hears of the last write
                 await self.end(self.primary)
                 await self.boot(self.primary)
-                self.is_forgotten = True
             case "cut":
                 with self.site.cut(self.random.choice(self.replicas()), self.primary):
                     await self.write()
@@ -107,12 +103,10 @@ class Story:
         await self.site.sleep(20)
         chosen = [text for _, _, text in self.site.world.story[log:] if "+switch-master" in text]
         if not chosen:
-            # A former primary is refused if its successor has restarted, or the sentinel has.
-            assert all(self.is_forgotten and each.figure("replica_has_led") == "1" for each in complete)
+            assert not complete
             await self.boot(self.primary)
-            self.is_forgotten = True
         else:
-            is_logged, self.is_forgotten = has_log(self.primary), False
+            is_logged = has_log(self.primary)
             self.primary = next(each for each in self.servers if each.host == chosen[-1].split()[-2])
             assert self.primary in complete or not complete
             assert self.primary in complete or self.primary in self.followers or not is_logged
@@ -122,7 +116,7 @@ class Story:
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", [*range(12), 19, 33])
 async def test_a_failover_keeps_the_logged_writes_and_is_not_refused_needlessly(site, seed):
     story = Story(site, seed)
     await story.begin()
