@@ -329,8 +329,10 @@ class Instance:
         self.has_told_write = False
         #: Of a primary: the replication IDs that it has shown since the last failover.
         self.own_ids: set[bytes] = set()
-        #: Of a primary: its last INFO has shown a write that its predecessor would delete.  The sentinel saves this.
+        #: Of a primary: its files have a write that its predecessor would delete.  The sentinel saves this.
         self.keeps_writes = False
+        #: Of a primary: it has such a write at least in memory, and would save it when it stops.
+        self.would_keep_writes = False
         self.is_over_limit = self.differs = False
         self.primary_changed_ms: int = now_ms
         #: The server outside of the group from which this sentinel has last ordered it back, and when.
@@ -417,7 +419,8 @@ class Instance:
         if self.primary is None or self.was_in_step or (self.sync.takes_part() and self.primary.sync.needed):
             return False
         if not (self.reached or self.was_online):
-            may_be_behind = self.has_led and self.primary.keeps_writes  # known also after restarts
+            is_at_stake = self.primary.keeps_writes or (self.primary.would_keep_writes and self.follows_primary())
+            may_be_behind = self.has_led and is_at_stake
             # Without a record, a replica may have been in step before this sentinel started.
             may_be_behind |= self.primary.has_told_write and (self.origin is not None or self.is_inherited)
             return self.primary.has_stored or self.lacks_earlier_writes or may_be_behind

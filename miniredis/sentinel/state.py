@@ -287,7 +287,8 @@ class Sentinel:
         primary.promoted = primary.fence = None
         primary.sync = SyncFacts()
         primary.offsets, primary.logged_after = {}, {}
-        primary.has_written = primary.has_stored = primary.has_told_write = primary.keeps_writes = False
+        primary.has_written = primary.has_stored = primary.has_told_write = False
+        primary.keeps_writes = primary.would_keep_writes = False
         primary.own_ids = set()
         primary.run_id = b""
         primary.info = b""

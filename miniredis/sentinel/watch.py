@@ -367,10 +367,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     follows = watched.address.is_at(information.primary_host, information.primary_port)
     if instance is watched:
         _take_logged_writes(instance, information)
-        keeps_writes = information.keeps_writes is not False and not information.lacks_data
-        if keeps_writes != instance.keeps_writes and not information.is_loading:
-            instance.keeps_writes = keeps_writes
-            sentinel.save()
+        _take_kept_writes(sentinel, instance, information)
         for replica in instance.replicas.values():
             replica.has_outlived_primary = False
     # A replica that has had the data returns with other data from the primary: that has changed since its last INFO.
@@ -465,6 +462,17 @@ def _take_logged_writes(primary: Instance, information: Information) -> None:
     has_reloaded = information.second_id == last_history
     primary.has_stored |= primary.has_written and (information.has_log or information.saves > 0 or has_reloaded)
     primary.changes = information.changes
+
+
+def _take_kept_writes(sentinel: Sentinel, primary: Instance, information: Information) -> None:
+    """Note what a primary says about its writes since its promotion.  While it loads, it does not know them yet."""
+    if information.is_loading:
+        return
+    primary.would_keep_writes = information.keeps_writes is not False and not information.lacks_data
+    has_files = information.has_log or information.saves > 0 or information.keeps_writes is None
+    if primary.keeps_writes != (primary.would_keep_writes and has_files):
+        primary.keeps_writes = not primary.keeps_writes
+        sentinel.save()
 
 
 def _take_replication(instance: Instance, information: Information, now_ms: int) -> None:

@@ -2793,3 +2793,18 @@ async def test_a_former_primary_is_refused_only_for_a_write_of_its_successor(sit
     await old.boot(replicaof=None if "both" in story else f"{new.host} 6379")
     await site.sleep(15)
     assert (old.host in str(await sentinel.run("SENTINEL GET-MASTER-ADDR-BY-NAME m"))) != has_written
+
+
+async def test_a_former_primary_replaces_a_successor_that_has_crashed_before_its_first_snapshot(site):
+    """That successor would come back with less than the former primary has."""
+    old, new = await start_pair(site, save="3600 1")
+    await old.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(old)
+    await old.stop()
+    await site.until(lambda: "+switch-master" in sentinel.log(), 20)
+    await new.run("SET unsaved v")
+    await site.sleep(3)
+    new.kill()
+    await site.sleep(3)
+    await old.boot()
+    await sentinel.repeat("SENTINEL GET-MASTER-ADDR-BY-NAME m", old.host, within_s=20)

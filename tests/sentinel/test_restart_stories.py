@@ -18,6 +18,8 @@ class Story:
         self.site, self.random = site, Random(seed)
         #: The servers that have been in step with the present primary.
         self.followers = set()
+        #: Whether the sentinel has restarted since the last failover.
+        self.has_forgotten = False
 
     async def begin(self):
         self.primary = await self.site.start(**LOG)
@@ -50,6 +52,7 @@ class Story:
 
     async def end(self, server):
         self.note_followers()
+        self.has_forgotten |= server is self.sentinel
         if server.is_up and self.random.random() < 0.7:
             server.kill()
         elif server.is_up:
@@ -109,8 +112,10 @@ class Story:
             is_logged = has_log(self.primary)
             self.primary = next(each for each in self.servers if each.host == chosen[-1].split()[-2])
             assert self.primary in complete or not complete
-            assert self.primary in complete or self.primary in self.followers or not is_logged
-            self.followers = set()
+            # After its restart, a sentinel knows only of former primaries that they have missed a failover.
+            is_known = not self.has_forgotten or self.primary.figure("replica_has_led") == "1"
+            assert self.primary in complete or self.primary in self.followers or not (is_logged and is_known)
+            self.followers, self.has_forgotten = set(), False
         await self.pause()
         return not chosen or self.primary in complete
 
