@@ -280,7 +280,7 @@ class Instance:
         #: As in `Information`.
         self.synced_id = b""
         self.loaded_offset: int = 0
-        self.has_led = False
+        self.has_led = self.is_copy = False
         #: Whether it has been a primary or linked to another server since it was last linked to its present primary.
         self.has_strayed = False
         #: As `Information.histories`.  Of a primary: all that it has had, also before restarts and failovers.
@@ -418,6 +418,8 @@ class Instance:
         """
         if self.primary is None or self.was_in_step or (self.sync.takes_part() and self.primary.sync.needed):
             return False
+        if (self.is_copy or self.has_led) and self.origin and self.primary.origin not in (None, b"", self.origin):
+            return False  # the primary has lost this data, and its writes have gone to other data
         if not (self.reached or self.was_online):
             is_at_stake = self.primary.keeps_writes or (self.primary.would_keep_writes and self.follows_primary())
             may_be_behind = self.has_led and is_at_stake

@@ -384,6 +384,7 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         watched.histories |= information.histories()
     if instance is not watched:
         instance.histories, instance.has_led = information.histories(), information.has_led
+        instance.is_copy = follows and information.is_copy
         instance.synced_id, instance.loaded_offset = information.synced_id, information.loaded_offset
         instance.was_online |= bool(watched.own_ids & {information.synced_id, *instance.histories} - {b""})
     is_holder = bool(information.histories() & watched.histories)
@@ -391,7 +392,9 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         watched.holders.add(address_text(instance.address.host, instance.address.port))
     # A primary with files without a record gets its origin only with its first replica.
     is_named = not information.is_data_guessed
-    if (instance is watched and is_named) or (information.origin is not None and (shares_history or is_copy)):
+    is_shared = information.origin is not None and (shares_history or is_copy)
+    # One that has never had a replica may have lost its files, so its origin says nothing against other data.
+    if (is_named and not information.lacks_data) if instance is watched else is_shared:
         origin = information.origin or b""
         if instance is not watched or information.acknowledging:
             watched.unshared_origins.discard(origin)

@@ -2808,3 +2808,35 @@ async def test_a_former_primary_replaces_a_successor_that_has_crashed_before_its
     await site.sleep(3)
     await old.boot()
     await sentinel.repeat("SENTINEL GET-MASTER-ADDR-BY-NAME m", old.host, within_s=20)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("holder", ["replica", "replica beside an emptied one", "former primary"])
+@pytest.mark.parametrize("forgets", [False, True], ids=["", "sentinel restarts"])
+async def test_a_write_to_a_primary_that_has_lost_its_files_does_not_count_against_the_copy(site, holder, forgets):
+    primary, full = await start_pair(site, **LOG)
+    others = [await site.start_replica(primary) for _ in range("beside" in holder)]
+    await primary.run("SET k v", "WAIT 1 0")
+    sentinel = await site.start_sentinel(primary)
+    if holder == "former primary":
+        await primary.stop()
+        await site.until(lambda: "+switch-master" in sentinel.log(), 20)
+        primary, full = full, primary
+    else:
+        await full.stop()
+    await sentinel.run("SENTINEL SET m down-after-milliseconds 4000")
+    await primary.stop()
+    shutil.rmtree(primary.folder / "appendonlydir")
+    await primary.boot(replicaof=None)
+    for each in others:
+        await each.run("CONFIG SET replica-priority 200")
+    if forgets:
+        await restart(sentinel)
+    for _ in range(2):
+        await site.sleep(11)
+        await primary.run("SET probe 1 EX 2")
+    await site.sleep(3)
+    primary.kill()
+    await full.boot()
+    await sentinel.repeat("SENTINEL GET-MASTER-ADDR-BY-NAME m", full.host, within_s=20)
+    assert await full.run("GET k") == b"v"
