@@ -214,7 +214,11 @@ class EngineEnvironment(Environment):
         """Whether this node has the data of its shard: a replica only after a sync with its present primary."""
         if self.view is None or not self.has_begun or self.engine.admission.gates & GATE_LOADING:
             return False
-        return self.view.myself.is_primary or self.is_in_step() or (self._was_synced and not self.lacks_data())
+        myself, replication = self.view.myself, self.engine.role.replication
+        if myself.is_primary:  # one that has lost its files has less than its replicas, until it has emptied them
+            is_emptied = replication is not None and replication.has_lost_files()
+            return not (is_emptied and any(each.is_reachable() and each.offset > 0 for each in myself.replicas))
+        return self.is_in_step() or (self._was_synced and not self.lacks_data())
 
     def may_stand_in(self) -> bool:
         """Whether this node has not lost its primary, or has heard nothing of it since."""

@@ -106,6 +106,10 @@ class Replication:
         """Whether this server, in any role, has never had the replicated data.  No automatic failover chooses it."""
         raise NotImplementedError
 
+    def has_lost_files(self) -> bool:
+        """Whether this cluster node has started with slots but without files, and no other node has copied it since."""
+        return False
+
     def written_after(self) -> int:
         """An offset just before the last write under the present replication ID; -1 without such a write."""
         return -1

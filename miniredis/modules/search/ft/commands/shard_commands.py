@@ -112,7 +112,7 @@ def ft_shard(ctx: Context, argv: list[bytes]) -> object:
         )
         return cluster.mailboxes.deliver(session_of(ctx), mailbox, reply)
     if cluster is not None and not cluster.world.has_copy():
-        raise ReplyError(b"MASTERDOWN This replica has no copy of its shard yet")
+        raise ReplyError(b"MASTERDOWN This node has no copy of its shard yet")
     return _read(ctx, argv, None, [])
 
 
