@@ -13,7 +13,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.engine_commands.debug_commands import add_subcommand
-from miniredis.replication.handshake import FOLLOWS_NODE, TAKES_ORIGIN
+from miniredis.replication.handshake import FOLLOWS_NODE, NO_SUCCESSOR, TAKES_ORIGIN
 from miniredis.replication.info import role_reply
 from miniredis.replication.logins import CAPABILITY
 from miniredis.replication.replica import Replica
@@ -279,6 +279,7 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
                 synced = -1
                 if len(argv) > 4 and argv[3].lower() == b"fack":
                     synced = parse_int(argv[4])
+                replica.may_succeed = argv[-2:] != NO_SUCCESSOR
                 replication.primary.acknowledge(replica, parse_int(value), synced)
             return NO_REPLY
         if option == b"fence" and engine_of(ctx).config.int("min-sync-replicas") > 0:

@@ -23,7 +23,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_STREAM_WAITS
 from miniredis.dispatch.problems import without_user_data
 from miniredis.formats.aof import encode_command
-from miniredis.replication.handshake import Handshake, introduce
+from miniredis.replication.handshake import NO_SUCCESSOR, Handshake, introduce
 from miniredis.replication.history import History
 from miniredis.replication.incoming import Incoming
 from miniredis.replication.interfaces import ConnectionUser, EndedConnection, Network, OutgoingConnection, Storage
@@ -362,6 +362,8 @@ class PrimaryConnection(ConnectionUser):
         durable = self.durable_offset()
         if durable >= 0:
             argv += [b"FACK", b"%d" % durable]
+        if self.engine.config.int("replica-priority") == 0:
+            argv += NO_SUCCESSOR
         link.send(encode_command(argv))
 
     def link_lost(self, reason: str) -> None:

@@ -37,6 +37,8 @@ FOLLOWS_NODE: Final = b"node:"
 TAKES_ORIGIN: Final = b"origin"
 RETRY_ERRORS: Final = (b"-NOMASTERLINK", b"-LOADING", b"-MASTERDOWN", b"-BUSY")
 NEEDS_NAME: Final = (b"-NOAUTH", b"-NOPERM", b"-ERR operation not permitted")
+#: Ends each REPLCONF ACK of a replica with priority 0.  Other servers ignore it.
+NO_SUCCESSOR: Final = [b"PRIORITY", b"0"]
 
 
 class Handshake:

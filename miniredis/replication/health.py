@@ -138,7 +138,7 @@ class ReplicationHealth:
         """The cluster names its own nodes, and a min-sync-replicas group tries its own members."""
         if self.link.is_up():
             yield Peer(Purpose.PRIMARY, self.link.host, self.link.port)
-        for replica in self._successors():
+        for replica in [each for each in self._successors() if each.may_succeed]:
             yield Peer(Purpose.SUCCESSOR, replica.host().decode("utf-8", "replace"), replica.announced_port)
 
     def _successors(self) -> list[Replica]:

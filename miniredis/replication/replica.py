@@ -41,6 +41,8 @@ class Replica(Reader):
         #: It used SYNC or wants only a snapshot, so it sends no acknowledgements; SYNC also gets no +FULLRESYNC.
         self.is_plain = False
         self.has_acked = False
+        #: False if it has told that sentinels never promote it.
+        self.may_succeed = True
         self.acked_offset: int = 0
         self.synced_offset: int = -1  # the offset that it has on disk, if it reports one
         #: The stream must wait until the replica acknowledges that it has loaded the snapshot.

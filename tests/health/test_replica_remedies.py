@@ -114,6 +114,19 @@ async def test_a_replica_announces_a_wrong_port_and_the_right_one_takes_effect_o
 
 
 @ends_healthy
+async def test_a_replica_that_is_never_promoted_needs_no_login_for_its_primary(site):
+    primary = await site.start()
+    replica = await site.start_replica(primary, replica_priority=0)
+    await replica.run("ACL SETUSER default resetpass >private")
+    await primary.connect("SUBSCRIBE __sentinel__:hello")
+    await stays_healthy(site, 25)
+    assert replica.figure("errorstat_NOAUTH") is None
+    await replica.run("CONFIG SET replica-priority 100")
+    await lists(primary, "peer_login_failing", "After a failover")
+    await replica.run("CONFIG SET replica-priority 0")
+
+
+@ends_healthy
 async def test_two_replicas_announce_one_address(site):
     primary, first = await start_pair(site)
     second = await site.start_replica(primary, replica_announce_ip=first.host)
