@@ -99,6 +99,9 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     good = [each for each, found in judged.items() if found is None]
     current = {each.origin for each in good if each.was_in_step and each.origin and not each.differs}
     good = [each for each in good if not (each.has_missed_failover() and each.origin in current)]
+    # An empty one that has restarted may lack functions and indexes, which are no keys.
+    furthest = max((each.offset for each in good if each.was_in_step), default=0)
+    good = [each for each in good if each.was_in_step or each.keys != 0 or each.likely_offset() >= furthest]
     if (best := _best(good, _rank)) is not None:
         set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES and each.reached]
         return _best([best, *(each for each in set_back if best.likely_offset() < each.offset)], _rank)
@@ -114,7 +117,9 @@ def _best(replicas: list[Instance], rank: Callable[[Instance, int], tuple[object
     if first is None:
         return None
     history, _ = first.position()
-    return min(replicas, key=lambda each: rank(each, each.offset_beside(history)))
+    # The primary may have begun other data since its last INFO.
+    rivals = [each for each in replicas if each.origin == first.origin or not (first.was_in_step and first.keys)]
+    return min(rivals, key=lambda each: rank(each, each.offset_beside(history)))
 
 
 def _doubts(replica: Instance) -> tuple[bool, ...]:

@@ -309,7 +309,7 @@ class Instance:
         self.was_in_step = False
         #: Whether the primary had keys at its last INFO, but did not list this replica as online.
         self.has_missed_keys = False
-        #: Likewise whether the primary had none, in the history of this replica: any keys here have been deleted there.
+        #: Likewise whether the primary had none, with the data of this replica: any keys here have been deleted there.
         self.has_missed_flush = False
         #: Whether this primary has ever listed it as online, with an acknowledged offset, or its record says so.
         self.was_online = False

@@ -311,7 +311,7 @@ class Sentinel:
                 replica.lacks_earlier_writes = known in behind
                 # A failover changes nothing about whose data a server has.
                 replica.had_origin, replica.is_new = known.had_origin, known.is_new
-                replica.has_strayed = known.has_strayed
+                replica.origin, replica.has_strayed = known.origin, known.has_strayed
                 self.event("notice", "+slave", replica)
         primary.had_origin = had_origin
         self.save()

@@ -355,8 +355,10 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         for replica in instance.replicas.values():
             is_online = any(replica.address.is_at(host, port) for host, port in online)
             replica.has_missed_keys = information.keys > 0 and not is_online
-            is_left = not is_online and information.sync.replication_id == replica.position()[0]
-            replica.has_missed_flush = is_left and information.keys == 0 and not information.is_loading
+            is_same_data = information.sync.replication_id == replica.position()[0]
+            is_same_data |= bool(replica.origin) and replica.origin == information.origin
+            is_emptied = is_same_data and information.keys == 0 and not information.is_loading
+            replica.has_missed_flush = is_emptied and not is_online
             replica.was_online |= any(replica.address.is_at(host, port) for host, port in information.acknowledging)
     watched = instance.primary or instance
     shares_history = information.sync.replication_id == watched.sync.replication_id

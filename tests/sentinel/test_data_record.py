@@ -2840,3 +2840,70 @@ async def test_a_write_to_a_primary_that_has_lost_its_files_does_not_count_again
     await full.boot()
     await sentinel.repeat("SENTINEL GET-MASTER-ADDR-BY-NAME m", full.host, within_s=20)
     assert await full.run("GET k") == b"v"
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("files", ["save points", "log"])
+@pytest.mark.parametrize("change", ["failover", "restart"])
+@pytest.mark.parametrize("returns", [False, True], ids=["stays down", "returns"])
+async def test_keys_that_were_deleted_after_a_change_of_the_history_do_not_count(site, files, change, returns):
+    settings = LOG if files == "log" else {"save": "3600 1"}
+    primary, stale = await start_pair(site, **settings)
+    drained = await site.start_replica(primary, **settings, replica_priority=100 + (change == "failover"))
+    await primary.run("MSET a 1 b 2", "WAIT 2 0")
+    sentinel = await site.start_sentinel(primary)
+    if change == "failover":
+        await primary.stop()
+        await site.until(lambda: "+switch-master" in sentinel.log(), 20)
+        primary, stale = stale, primary
+    else:
+        await stale.stop()
+        await primary.stop()
+        await primary.boot()
+    await sentinel.run("SENTINEL SET m down-after-milliseconds 3000")
+    await drained.shows(20, master_link_status="up", master_host=primary.host)
+    await primary.run("DEL a b", "WAIT 1 0")
+    await site.sleep(12)
+    await drained.stop()
+    primary.kill()
+    await drained.boot(replicaof=f"{primary.host} 6379")
+    if returns:
+        await stale.boot()
+    await sentinel.repeat("SENTINEL GET-MASTER-ADDR-BY-NAME m", drained.host, within_s=20)
+
+
+async def test_an_empty_snapshot_does_not_replace_the_functions_of_a_replica_that_is_in_step(site):
+    primary, restarted = await start_pair(site, replica_priority=1)
+    await restarted.run("SAVE")
+    complete = await site.start_replica(primary)
+    await site.start_sentinel(primary)
+    await primary.run(["FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)"])
+    await site.sleep(11)
+    primary.kill()
+    await restart(restarted)
+    assert await elected(site, restarted, complete) is complete
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("is_cluster", [False, True])
+async def test_a_log_of_data_that_the_primary_has_lost_does_not_outrank_the_new_data(site, is_cluster):
+    if is_cluster:
+        _, _, primary, current, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=0)
+    else:
+        primary, current = await start_pair(site, **LOG, repl_diskless_sync_delay=0)
+        stale = await site.start_replica(primary, **LOG)
+    await primary.run(f"SET a {'v' * 9999}", "WAIT 2 0")
+    if not is_cluster:
+        sentinel = await site.start_sentinel(primary)
+        await sentinel.run("SENTINEL SET m down-after-milliseconds 5000")
+    await stale.stop()
+    with site.cut(primary, *[] if is_cluster else [sentinel]):
+        primary.kill()
+        shutil.rmtree(primary.folder / "appendonlydir")
+        await primary.boot()
+        await primary.repeat("SET a new")
+        await current.repeat("GET a" if not is_cluster else "DBSIZE", "new|^1$")
+        await site.sleep(4 if is_cluster else 0)
+        primary.kill()
+    await stale.boot()
+    assert await elected(site, current, stale) is current

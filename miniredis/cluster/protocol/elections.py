@@ -285,9 +285,7 @@ class Election:
         Its own word may be old.  But it takes writes only while it reaches most primaries, so a voter has the news.
         """
         view, own = self.view, self.view.world.data_source()
-        repeated = {each: each.repeated for each in (*view.primaries(), *primary.replicas)}
-        words = {each: word for each, word in repeated.items() if word is not None and word.node_id == primary.id}
-        words |= {} if primary.position is None else {primary: primary.position}
+        words = self._words_of(primary)
         if not view.world.settings.validity_factor:
             return view.world.data_age_ms() == NO_DATA_MS and self._files_lack_writes(primary, list(words.values()))
         is_unsynced = primary.config_epoch > own.epoch and not view.world.has_synced()
@@ -298,6 +296,12 @@ class Election:
         if not all(word.last_write.is_within(own.history, view.world.offset()) for word in later.values()):
             return True
         return sum(each.is_primary and each is not primary for each in later) < view.quorum()
+
+    def _words_of(self, primary: ClusterNode) -> dict[ClusterNode, Position]:
+        """Its last positions, by the nodes that have told or repeated them."""
+        repeated = {each: each.repeated for each in (*self.view.primaries(), *primary.replicas)}
+        words = {each: word for each, word in repeated.items() if word is not None and word.node_id == primary.id}
+        return words | ({} if primary.position is None else {primary: primary.position})
 
     def _files_lack_writes(self, primary: ClusterNode, words: list[Position]) -> bool:
         """Whether a word shows a write that our files lack.  Without any word, a missed failover must do."""
@@ -312,7 +316,13 @@ class Election:
         return not words and primary.config_epoch > own.epoch
 
     def _is_outdated(self, node: ClusterNode) -> bool:
-        later = [each for each in later_siblings(self.view, node) if not each.flags & NOFAILOVER]
+        """Whether a sibling that may stand is in a later history: that of a failover, or of a logged write."""
+        view, primary = self.view, self.view.myself.head()
+        later, history = later_siblings(view, node), _source_of(view, node).history
+        for write in [word.last_write for word in self._words_of(primary).values()]:
+            if history and write.start and history not in write.histories:
+                later += [each for each in primary.replicas if _source_of(view, each).history in write.histories]
+        later = [each for each in later if not each.flags & NOFAILOVER]
         return any(each is self.view.myself or (each.position and each.position.may_stand) for each in later)
 
     def _rank_ms(self) -> int:
