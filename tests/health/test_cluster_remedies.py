@@ -21,6 +21,7 @@ from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.protocol import messages
 from miniredis.dispatch.gates import GATE_BUSY
+from miniredis.modules.search.ft.catalog import Catalog
 from simulation.process import End
 from simulation.wire import Error
 
@@ -420,6 +421,18 @@ async def test_a_search_waits_while_only_the_replica_of_an_emptied_primary_has_t
     assert await replica.run("DBSIZE") == has_copy
     assert client.received == ([] if has_copy else [[0]])
     assert await client.receive(within_s=20) == [[0]]
+
+
+@pytest.mark.parametrize("query", ["FT.SEARCH alias word NOCONTENT", "FT.AGGREGATE alias word LOAD 1 @__key"])
+async def test_all_shards_search_the_index_that_the_alias_names_on_the_asked_node(site, query):
+    node, other = await site.start_cluster(0, 0)
+    await node.repeat("FT.CREATE old PREFIX 1 none: SCHEMA t TEXT")
+    await node.run(CREATE_INDEX, "FT.ALIASADD alias old")
+    await other.run("HSET a t word")
+    await site.sleep(2)
+    catalog = node.engine.parts.find(Catalog)
+    with patch.dict(catalog.aliases, {b"alias": catalog.entries[b"i"]}):  # the other shard has missed an update
+        assert "b'a'" in str(await node.run(query))
 
 
 async def test_a_search_fails_at_once_if_only_the_replica_of_a_dead_primary_has_keys_without_an_owner(site):

@@ -23,7 +23,7 @@ from miniredis.modules.search.ft.coordinator.early_loads import EarlyLoads, Redo
 from miniredis.modules.search.ft.coordinator.scopes import MISSED
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, cut_mark, patience_s, shared_options
 from miniredis.modules.search.ft.coordinator.shard_rows import ROWS_A_REQUEST, ClusterReader, ShardRows
-from miniredis.modules.search.ft.coordinator.shards import SearchQuestion, Shards
+from miniredis.modules.search.ft.coordinator.shards import Shards
 from miniredis.modules.search.ft.index_access import catalog_of, cursor_number, readable_cursor, readable_index
 from miniredis.modules.search.ft.indexing.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, run_query
@@ -109,7 +109,7 @@ def _open_merging(
     source = ShardRows(division.columns, division.counts_rows())
     steps = division.steps_of_merging()
     words = [*argv, *shared_options(request)]
-    question = SearchQuestion(shards, words, shard_aggregation, patience_s(request.timeout_ms))
+    question = shards.question(words, shard_aggregation, patience_s(request.timeout_ms))
     keeps_rows = any(step.keeps_rows for step in steps)
     remote_rows = ClusterReader(question, source, Answers(request), keeps_rows)
     pipeline = Pipeline(source, steps)

@@ -40,7 +40,13 @@ class Shards:
         self.rights = client_rights(ctx, argv)
 
     def ask(self, argv: list[bytes], here: Here, patience_s: float) -> Deferred[Gathered]:
-        return self.gather(SearchQuestion(self, argv, here, patience_s))
+        return self.gather(self.question(argv, here, patience_s))
+
+    def question(self, argv: list[bytes], here: Here, patience_s: float) -> SearchQuestion:
+        """It names the index and not an alias, since a shard may have missed the last change of that."""
+        entry = self.catalog.find(argv[1])
+        named = argv if entry is None else [argv[0], entry.definition.name, *argv[2:]]
+        return SearchQuestion(self, named, here, patience_s)
 
     def gather(self, question: Question) -> Deferred[Gathered]:
         return gather(question).addCallback(self._count_timeout)
