@@ -102,6 +102,8 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     # An empty one that has restarted may lack functions and indexes, which are no keys.
     furthest = max((each.offset for each in good if each.was_in_step), default=0)
     good = [each for each in good if each.was_in_step or each.keys != 0 or each.likely_offset() >= furthest]
+    if any(_can_restore(each) for each in good):
+        good = [each for each in good if each.keys != 0]  # not the copy of a primary that has restarted empty
     if (best := _best(good, _rank)) is not None:
         set_back = [each for each, found in judged.items() if found is Objection.LOST_WRITES and each.reached]
         return _best([best, *(each for each in set_back if best.likely_offset() < each.offset)], _rank)
@@ -109,6 +111,16 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int, *, is_for
     if not (is_forced and primary.is_down) or (holders and Objection.OUTDATED not in map(judged.get, holders)):
         return None
     return _best([each for each, found in judged.items() if found in (*WITHOUT_DATA, Objection.OUTDATED)], _loss)
+
+
+def _can_restore(replica: Instance) -> bool:
+    return replica.has_earlier_data() and bool(replica.keys)
+
+
+def has_better_replica(sentinel: Sentinel, primary: Instance, now_ms: int) -> bool:
+    """Whether a failover would bring back the keys that an empty primary has lost."""
+    restorers = [each for each in primary.replicas.values() if _can_restore(each)]
+    return primary.keys == 0 and any(objection(sentinel, primary, each, now_ms) is None for each in restorers)
 
 
 def _best(replicas: list[Instance], rank: Callable[[Instance, int], tuple[object, ...]]) -> Instance | None:

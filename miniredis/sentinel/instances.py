@@ -233,6 +233,8 @@ class Instance:
         #: Start of the subjectively and, for a primary, objectively down states; 0: not down.
         self.down_since_ms: int = 0
         self.agreed_down_since_ms: int = 0
+        #: The last time at which it was subjectively down.
+        self.was_down_ms: int = 0
         self.script_kill_sent = False
         # Results of INFO.
         self.info = b""
@@ -409,6 +411,13 @@ class Instance:
         has_left |= self.name in primary.holders and self.has_other_origin(is_sure=False)
         return self.has_missed_keys or (has_left and primary.keys != 0)
 
+    def has_earlier_data(self) -> bool:
+        """Whether it has come back with data of the group that the primary has lost.  One that loads does not tell."""
+        primary = self.primary
+        if primary is None or primary.is_loading or self.was_in_step or not (self.is_copy or self.has_led):
+            return False
+        return bool(self.origin and primary.origin) and self.origin != primary.origin
+
     def has_lost_writes(self) -> bool:
         """Whether this replica has come back with files that lack writes in those of the primary.
 
@@ -418,8 +427,8 @@ class Instance:
         """
         if self.primary is None or self.was_in_step or (self.sync.takes_part() and self.primary.sync.needed):
             return False
-        if (self.is_copy or self.has_led) and self.origin and self.primary.origin not in (None, b"", self.origin):
-            return False  # the primary has lost this data, and its writes have gone to other data
+        if self.has_earlier_data():
+            return False  # the writes have gone to other data
         if not (self.reached or self.was_online):
             is_at_stake = self.primary.keeps_writes or (self.primary.would_keep_writes and self.follows_primary())
             may_be_behind = self.has_led and is_at_stake

@@ -11,6 +11,7 @@ A vote is for one epoch: a sentinel gives at most one in each, written to disk b
 from __future__ import annotations
 
 from miniredis.resp.numbers import parse_int64
+from miniredis.sentinel.candidates import has_better_replica
 from miniredis.sentinel.instances import FailoverStep, Instance, Role
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.timing import DESYNCHRONIZATION_MS
@@ -39,7 +40,11 @@ def check_subjectively_down(sentinel: Sentinel, instance: Instance, now_ms: int)
         and instance.rebooted_ms > 0
         and now_ms - instance.rebooted_ms > settings.reboot_down_after_ms
     )
-    if silent_ms > settings.down_after_ms or demoted or rebooted:
+    # A primary that returns empty would empty a replica that was refused for the sake of its writes.
+    has_returned = instance.was_down_ms > 0 and now_ms - instance.was_down_ms < timing["info-period"]
+    emptied = has_returned and has_better_replica(sentinel, instance, now_ms)
+    if silent_ms > settings.down_after_ms or demoted or rebooted or emptied:
+        instance.was_down_ms = now_ms
         if not instance.is_down:
             instance.down_since_ms = now_ms
             sentinel.event("warning", "+sdown", instance)

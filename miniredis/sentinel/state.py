@@ -276,7 +276,7 @@ class Sentinel:
         link = InstanceLink(now_ms)
         link.owners.append(primary)
         primary.link = link
-        primary.down_since_ms = primary.agreed_down_since_ms = 0
+        primary.down_since_ms = primary.agreed_down_since_ms = primary.was_down_ms = 0
         primary.rebooted_ms = 0
         primary.script_kill_sent = False
         primary.leader = b""

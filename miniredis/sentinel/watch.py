@@ -218,12 +218,13 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
             or instance.is_new
             or instance.is_over_limit
             or instance.is_paused
-            or instance.is_down
             # Or it must be reconfigured as soon as other sentinels confirm the new primary.
             or (instance.was_primary and instance.reported_role == Role.PRIMARY)
         )
     ):
         info_period_ms = min(info_period_ms, 1000)
+    if instance.info_ms <= instance.was_down_ms:
+        info_period_ms = min(info_period_ms, 1000)  # it may be back with other data, or under CLIENT PAUSE
     for replica in instance.replicas.values():
         if not (replica.is_connected or replica.keys or replica.has_missed_keys):
             info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica will lack
@@ -405,6 +406,8 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         watched.origins.add(origin)
     # A restart makes the replica forget that it has strayed, so the sentinel remembers it.
     instance.has_strayed = information.has_strayed or (instance.has_strayed and not is_holder)
+    if instance.origin not in (None, information.origin) and information.keys == 0 and not instance.in_failover:
+        instance.failover_started_ms = 0  # a failover that was refused for its data may now work, and cannot wait
     instance.origin = information.origin
     # Files without a record may be a copy of the primary's, or those of any other server.
     is_stranger = (instance.is_new or instance.had_origin) and not is_named and information.keys != watched.keys

@@ -2907,3 +2907,52 @@ async def test_a_log_of_data_that_the_primary_has_lost_does_not_outrank_the_new_
         primary.kill()
     await stale.boot()
     assert await elected(site, current, stale) is current
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("holder", ["former primary", "former primary that follows", "old snapshot"])
+@pytest.mark.parametrize("has_files", [False, True], ids=["empty", "with its files"])
+async def test_a_refused_replica_is_promoted_if_its_primary_returns_without_the_data(site, holder, has_files):
+    if holder == "old snapshot":
+        sentinel, primary, refused, _ = await start_with_an_old_snapshot(site)
+    else:
+        refused, primary = await start_pair(site, **LOG)
+        await refused.run("SET first 1", "WAIT 1 0")
+        sentinel = await site.start_sentinel(refused)
+        await refused.stop()
+        await site.until(lambda: "+switch-master" in sentinel.log(), 20)
+        await primary.run("SET k v")
+        await site.sleep(2)
+    await sentinel.run("SENTINEL SET m failover-timeout 180000")
+    for each in (primary, refused):
+        if each.is_up:
+            each.kill()
+    await refused.boot(**{"replicaof": f"{primary.host} 6379"} if "follows" in holder else {})
+    await site.until(lambda: "no-good-slave" in sentinel.log(), 20)
+    await site.sleep(5)
+    if not has_files:
+        shutil.rmtree(primary.folder / "appendonlydir")
+    await primary.boot(replicaof=None, repl_diskless_sync_delay=5, key_load_delay=2000000 * has_files)
+    await site.sleep(30)
+    for each in (primary, refused):
+        assert await each.run("MGET first k") == [b"1", b"v" if has_files else None]
+
+
+@pytest.mark.parametrize("files", ["snapshot", "log"])
+async def test_the_copy_of_an_emptied_primary_does_not_replace_the_earlier_data(site, files):
+    settings, command = FILES[files]
+    primary, emptied = await start_pair(site, **LOG, repl_diskless_sync_delay=0, replica_priority=1)
+    full = await site.start_replica(primary, **settings)
+    await primary.run("SET k v", "WAIT 2 0")
+    sentinel = await site.start_sentinel(primary)
+    await sentinel.run("SENTINEL SET m down-after-milliseconds 4000")
+    await full.run(command)
+    await full.stop()
+    primary.kill()
+    shutil.rmtree(primary.folder / "appendonlydir")
+    await primary.boot()
+    await emptied.repeat("DBSIZE", "^0$")
+    await site.sleep(11)
+    primary.kill()
+    await full.boot()
+    assert await elected(site, emptied, full) is full
