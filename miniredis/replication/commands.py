@@ -13,7 +13,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.engine_commands.debug_commands import add_subcommand
-from miniredis.replication.handshake import FOLLOWS_NODE, NO_SUCCESSOR, TAKES_ORIGIN
+from miniredis.replication.handshake import FOLLOWS_NODE, HAS_LAST_COPY, NO_SUCCESSOR, TAKES_ORIGIN
 from miniredis.replication.info import role_reply
 from miniredis.replication.logins import CAPABILITY
 from miniredis.replication.replica import Replica
@@ -339,6 +339,8 @@ def _introduce(ctx: Context, replica: Replica, option: bytes, value: bytes) -> N
             replica.knows_second_id = True
         elif value == TAKES_ORIGIN:
             replica.takes_origin = True
+        elif value == HAS_LAST_COPY:
+            replica.has_last_copy = True
         elif value.startswith(b"sync:"):
             replica.claim = value
         elif value.startswith(FOLLOWS_NODE):

@@ -35,6 +35,8 @@ FORMAT_VERSION: Final = b"9.2.0"
 FOLLOWS_NODE: Final = b"node:"
 #: Asks for the origin of the data with +CONTINUE, where Redis would not expect another word.
 TAKES_ORIGIN: Final = b"origin"
+#: A replica under sentinels has only the keys of its files, which an empty primary must not replace at once.
+HAS_LAST_COPY: Final = b"last-copy"
 RETRY_ERRORS: Final = (b"-NOMASTERLINK", b"-LOADING", b"-MASTERDOWN", b"-BUSY")
 NEEDS_NAME: Final = (b"-NOAUTH", b"-NOPERM", b"-ERR operation not permitted")
 #: Ends each REPLCONF ACK of a replica with priority 0.  Other servers ignore it.

@@ -12,9 +12,10 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import is_first_release_sync
 from miniredis.formats.newer_redis import precedes_newer_redis
 from miniredis.replication.connection import LinkState, PrimaryConnection
-from miniredis.replication.handshake import FOLLOWS_NODE, Outcome, introduce
+from miniredis.replication.handshake import FOLLOWS_NODE, HAS_LAST_COPY, Outcome, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
 from miniredis.replication.interfaces import EndedConnection
+from miniredis.replication.primary import is_watched
 from miniredis.replication.problems import REPLICA_DIFFERS
 from miniredis.replication.retry_delay import FAILED_COMMAND_PAUSE_MS, UNREADABLE_PAUSE_MS
 from miniredis.replication.stream import PrimaryStream, StreamConnection
@@ -49,6 +50,8 @@ class PrimaryLink(PrimaryConnection):
             handshake.capability, handshake.identity = guard.introduction(link.peer, link.local)
         elif replication is not None and replication.cluster_primary_id() != replication.cluster_node_id():
             handshake.capability = FOLLOWS_NODE + replication.cluster_primary_id()
+        elif not self.has_synced and self.engine.keyspace.total_keys() and is_watched(self.engine):
+            handshake.capability = HAS_LAST_COPY
         if self.history.is_whole and self.history.backlog is not None and (guard is None or guard.may_continue()):
             handshake.replication_id = self.history.id
             handshake.offset = self.history.offset()

@@ -24,6 +24,7 @@ class Replica(Reader):
         self.takes_end_mark = False
         self.knows_second_id = False
         self.takes_origin = False
+        self.has_last_copy = False
         #: (major, minor, patch) of Valkey and others that send their version; zeros if unknown.
         self.version: tuple[int, int, int] = (0, 0, 0)
         self.wants_snapshot_only = False

@@ -2932,7 +2932,7 @@ async def test_a_refused_replica_is_promoted_if_its_primary_returns_without_the_
     await site.sleep(5)
     if not has_files:
         shutil.rmtree(primary.folder / "appendonlydir")
-    await primary.boot(replicaof=None, repl_diskless_sync_delay=5, key_load_delay=2000000 * has_files)
+    await primary.boot(replicaof=None, repl_diskless_sync_delay=0, key_load_delay=2000000 * has_files)
     await site.sleep(30)
     for each in (primary, refused):
         assert await each.run("MGET first k") == [b"1", b"v" if has_files else None]
