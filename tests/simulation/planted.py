@@ -162,8 +162,8 @@ CHANGES = {
     "failing-searches": [
         Change(
             "shards.py",
-            "        return self.gather(SearchQuestion(",
-            "        raise ReplyError(b'NODEFINITIONS')\n        return self.gather(SearchQuestion(",
+            "        return self.gather(self.question(",
+            "        raise ReplyError(b'NODEFINITIONS')\n        return self.gather(self.question(",
         )
     ],
     "forgotten-scripts": [
