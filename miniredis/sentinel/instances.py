@@ -402,8 +402,10 @@ class Instance:
         if primary is None or self.was_in_step or self.keys != 0:
             return False
         for each in primary.replicas.values():
-            may_have_new_keys = (not each.is_connected or each.is_down) and not self.has_outlived_primary
-            may_have_keys = each.is_loading or ((each.keys != 0 or may_have_new_keys) and not each.lacks_data())
+            is_away, is_same_data = not each.is_connected or each.is_down, self.origin and each.origin == self.origin
+            if is_away and self.has_outlived_primary and (each.keys == 0 or is_same_data):
+                continue  # it has had no later write, and its last count of keys may be seconds old
+            may_have_keys = each.is_loading or ((each.keys != 0 or is_away) and not each.lacks_data())
             if each is not self and may_have_keys and not (each.has_missed_flush or each.is_behind(self)):
                 return True
         # The primary's last INFO may be older than its last flush, so that counts only against a replica that has left.

@@ -2956,3 +2956,32 @@ async def test_the_copy_of_an_emptied_primary_does_not_replace_the_earlier_data(
     primary.kill()
     await full.boot()
     assert await elected(site, emptied, full) is full
+
+
+async def test_the_earlier_keys_of_a_dead_sibling_do_not_count_against_one_that_has_outlived_the_primary(site):
+    primary, drained = await start_pair(site, **LOG)
+    sibling = await site.start_replica(primary, **LOG)
+    await primary.run("SET job v", "WAIT 2 0")
+    await site.start_sentinel(primary)
+    await site.sleep(13)
+    await primary.run("DEL job", "WAIT 2 0")
+    for each in (primary, sibling):
+        each.kill()
+    await restart(drained)
+    await drained.shows(15, role="master")
+
+
+@pytest.mark.medium
+async def test_the_log_of_a_cluster_replica_names_the_new_history_before_its_first_write(site):
+    _, _, old, new = await site.start_cluster(0, 0, 1, **LOG, cluster_replica_validity_factor=0)
+    await old.run("SET a v", "WAIT 1 0")
+    await site.sleep(1)
+    await new.run("CLUSTER FAILOVER")
+    while not new.is_primary or old.figure("master_link_status") != "up":
+        await site.sleep(0.002)
+    await new.run("SET a confirmed", "WAIT 1 0")
+    old.kill()
+    await site.sleep(1)
+    new.kill()
+    await old.boot()
+    await old.shows(20, role="master")
