@@ -226,8 +226,8 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     if instance.info_ms <= instance.was_down_ms:
         info_period_ms = min(info_period_ms, 1000)  # it may be back with other data, or under CLIENT PAUSE
     for replica in instance.replicas.values():
-        if not (replica.is_connected or replica.keys or replica.has_missed_keys):
-            info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica will lack
+        if instance.keys == 0 or not (replica.is_connected or replica.keys or replica.has_missed_keys):
+            info_period_ms = min(info_period_ms, 1000)  # to see the first keys, which that replica's files may lack
         if not (replica.reached or replica.was_online or instance.has_stored or instance.has_told_write):
             info_period_ms = min(info_period_ms, 1000)  # likewise the first stored write
     ping_period_ms = min(instance.settings.down_after_ms, timing["ping-period"])

@@ -2985,3 +2985,16 @@ async def test_the_log_of_a_cluster_replica_names_the_new_history_before_its_fir
     new.kill()
     await old.boot()
     await old.shows(20, role="master")
+
+
+async def test_an_empty_snapshot_does_not_replace_the_first_keys_of_a_primary_that_stops_soon_after(site):
+    primary, replica = await start_pair(site, save="3600 1")
+    await replica.run("SAVE")
+    sentinel = await site.start_sentinel(primary)
+    await site.sleep(3)
+    await primary.run("SET first v", "WAIT 1 0")
+    await site.sleep(1.5)
+    await primary.stop()
+    await restart(replica)
+    await site.until(lambda: "no-good-slave" in sentinel.log() or replica.is_primary)
+    assert not replica.is_primary
