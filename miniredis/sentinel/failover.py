@@ -46,6 +46,13 @@ def start_if_needed(sentinel: Sentinel, primary: Instance, now_ms: int) -> bool:
     return True
 
 
+def allow_soon(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
+    """End the delay after the last attempt, at a random time: sentinels that start together split their votes."""
+    if not primary.in_failover:
+        soon_ms = now_ms + sentinel.random.randrange(DESYNCHRONIZATION_MS)
+        primary.failover_started_ms = soon_ms - primary.settings.failover_timeout_ms * 2
+
+
 def start(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     """Start a failover in a new epoch."""
     primary.failover_state = FailoverStep.WAIT_START

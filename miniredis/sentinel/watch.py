@@ -406,8 +406,8 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
         watched.origins.add(origin)
     # A restart makes the replica forget that it has strayed, so the sentinel remembers it.
     instance.has_strayed = information.has_strayed or (instance.has_strayed and not is_holder)
-    if instance.origin not in (None, information.origin) and information.keys == 0 and not instance.in_failover:
-        instance.failover_started_ms = 0  # a failover that was refused for its data may now work, and cannot wait
+    if instance is watched and information.keys == 0 and instance.origin not in (None, information.origin):
+        failover.allow_soon(sentinel, instance, now_ms)  # one that was refused for the lost writes may now work
     instance.origin = information.origin
     # Files without a record may be a copy of the primary's, or those of any other server.
     is_stranger = (instance.is_new or instance.had_origin) and not is_named and information.keys != watched.keys
@@ -506,6 +506,8 @@ def _replica_is_primary(sentinel: Sentinel, primary: Instance, replica: Instance
     # Another sentinel may have promoted it, and its hello will say so: usually wait for several hellos.  Do not wait
     # for an old primary once most sentinels name the new one, because all writes it accepts will be lost.
     patience_ms = sentinel.timing["publish-period"] * PATIENCE_PERIODS
+    if primary.was_down_ms and now_ms - primary.was_down_ms <= patience_ms:
+        return  # while the primary was down, even the old primary may have been promoted
     settled = was_up_for(replica, patience_ms, now_ms) and now_ms - replica.reported_role_ms > patience_ms
     is_wrong = settled or (replica.was_primary and is_agreed_configuration(sentinel, primary, now_ms))
     if is_wrong and sentinel.follow(replica, primary.address):

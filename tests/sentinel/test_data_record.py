@@ -2998,3 +2998,32 @@ async def test_an_empty_snapshot_does_not_replace_the_first_keys_of_a_primary_th
     await restart(replica)
     await site.until(lambda: "no-good-slave" in sentinel.log() or replica.is_primary)
     assert not replica.is_primary
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("follows", [False, True])
+async def test_three_sentinels_replace_a_primary_that_returns_without_the_data(site, seed, follows):
+    """The promotion disconnects the other sentinels from the replica.  They must not send it back meanwhile."""
+    refused, primary = await start_pair(site, **LOG, repl_diskless_sync_delay=0)
+    await refused.run("SET first 1", "WAIT 1 0")
+    sentinels = []
+    for _ in range(3):
+        await site.sleep(0.013 * seed)
+        sentinels.append(await site.start_sentinel(refused, 2))
+    await site.sleep(5)
+    await refused.stop()
+    await site.until(lambda: all("+switch-master" in each.log() for each in sentinels), 40)
+    await primary.run("SET k v")
+    await site.sleep(3)
+    primary.kill()
+    await site.sleep(2)
+    await refused.boot(**{"replicaof": f"{primary.host} 6379"} if follows else {})
+    await site.sleep(12)
+    for each in sentinels:
+        await each.run("SENTINEL SET m failover-timeout 180000")
+    await site.sleep(3)
+    shutil.rmtree(primary.folder / "appendonlydir")
+    await primary.boot(replicaof=None)
+    await site.sleep(30)
+    assert [await each.run("GET first") for each in (primary, refused)] == [b"1", b"1"]
