@@ -262,6 +262,7 @@ build/dist/installed: $(TEST_VENV)/installed $(SOURCES)
 	@$(call install,$(SYSTEM_PY),pip build/dist/*.whl)
 	@$(call pip,$(SYSTEM_PY),install --force-reinstall --no-deps build/dist/*.whl)
 	@$(SYSTEM_PY) -m compileall -q -j 0 -x 'site-packages/(pip/|.*/tests?/)' build/system-venv/lib
+	@$(SYSTEM_PY) -P tests/drop_cached_code.py
 	@touch $@
 
 ### sanitize: the tests of the C code and the fuzz targets with ASan and UBSan; fails if a C function is never called
