@@ -3,7 +3,7 @@
 `miniredis.open(path)` opens a database in a folder, without a server to set up.
 """
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 #: The Redis this server names wherever one is asked for (INFO, HELLO, --version, files, scripts): clients and tools
 #: look for features by it.
 REDIS_VERSION = "8.10.0"

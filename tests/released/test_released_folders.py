@@ -46,14 +46,15 @@ def test_a_folder_with_a_key_map_is_converted_to_segments(unpack):
         assert list(folder.glob("appendonlydir/*.seg.aof")) and not list(folder.glob("appendonlydir/*.keymap"))
 
 
-def test_released_graphs_are_kept_and_terms_built_again(unpack):
-    """The releases found other terms in a text."""
+def test_released_graphs_are_kept_and_outdated_terms_built_again(unpack, request):
+    """Releases before 0.9 found other terms in a text."""
     folder, noted = unpack("indexed")
     with opened(folder) as call:
         assert folders.read_indexed(call) == noted["answers"]
     log = (folder / "miniredis.log").read_text()
     assert log.count(f"Vectors with saved links: {folders.COUNT}, to insert: 0") == 2
-    assert "'notes' is built again: its definition, the server or a library has changed" in log
+    is_rebuilt = "'notes' is built again: its definition, the server or a library has changed" in log
+    assert is_rebuilt == (request.node.callspec.id != "a03c525a")
 
 
 def test_a_released_folder_keeps_its_settings_and_continues_its_history(unpack, tmp_path):
