@@ -22,6 +22,7 @@ from miniredis.app.acl_file import keep_users_in_file
 from miniredis.app.assembly import build_engine
 from miniredis.app.checklist import Checklist
 from miniredis.app.configuration.password_files import read_password_files
+from miniredis.app.configuration.remembered import follow_folder
 from miniredis.app.platform import describe_platform, unavailable_directives
 from miniredis.app.ports.activation import Inherited
 from miniredis.app.ports.client_ports import PortsService
@@ -41,7 +42,6 @@ from miniredis.engine_commands.acl_commands import drop_retired_passwords
 from miniredis.operating_system.free_memory import available_bytes
 from miniredis.persistence.child import Child, may_fork, start_silent_child
 from miniredis.persistence.service import PersistenceService
-from miniredis.persistence.start_files import follow_folder
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.replication.health import ReplicationHealth
 from miniredis.replication.service import ReplicationService

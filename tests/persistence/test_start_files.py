@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from miniredis.app.configuration.remembered import follow_folder
 from miniredis.config.config import Config
 from miniredis.data_folder.folder import PRIVATE_FOLDER
 from miniredis.persistence.loading import LoadError
-from miniredis.persistence.start_files import follow_folder
 from persistence.harness import DiskServer, Start
 
 LOG = {"appendonly": "yes"}

@@ -11,6 +11,7 @@ from typing import Final
 from twisted.internet.task import Clock
 
 from miniredis.app.assembly import build_engine
+from miniredis.app.configuration.remembered import follow_folder
 from miniredis.config.config import Config
 from miniredis.data_folder.disk import Disk
 from miniredis.datatypes.value import Collection
@@ -23,7 +24,6 @@ from miniredis.persistence.history import restore
 from miniredis.persistence.history.show import HistoryError
 from miniredis.persistence.loading import LoadError
 from miniredis.persistence.persistence import Persistence
-from miniredis.persistence.start_files import follow_folder
 
 #: For a folder that remembers none of its own.
 SETTINGS: Final = {"databases": b"256", "appendonly": b"yes"}

@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from miniredis.app.configuration.remembered import follow_folder
 from miniredis.config.config import Config
 from miniredis.data_folder.copying import pass_on_settings
 from miniredis.data_folder.disk import Disk
@@ -14,7 +15,6 @@ from miniredis.data_folder.settings import read_settings, settings_text
 from miniredis.formats.manifest import parse_manifest
 from miniredis.persistence.checks.check_aof import LogCheck, Options
 from miniredis.persistence.loading import LoadError
-from miniredis.persistence.start_files import follow_folder
 
 MANIFEST = "appendonlydir/appendonly.aof.manifest"
 NEWER = FormatRecord(FORMAT + 1, frozenset({"segments", "wormholes"}))
