@@ -56,7 +56,7 @@ class SetFailed(Exception):
 class Config:
     """The values of all directives, at first the defaults.
 
-    With `sentinel`, the port, protected-mode and save have other defaults, and `sentinel` lines are accepted.
+    With `sentinel`, the port, protected-mode and persistence have other defaults, and `sentinel` lines are accepted.
     """
 
     def __init__(self, sentinel: bool = False) -> None:
@@ -65,7 +65,7 @@ class Config:
         self._named: dict[str, Directive] = dict(NAMED)
         self._defaults: dict[str, object] = {directive.name: directive.default for directive in self._directives}
         if sentinel:
-            self._defaults.update({"port": 26379, "protected-mode": False, "save": ()})
+            self._defaults.update({"port": 26379, "protected-mode": False, "save": (), "appendonly": False})
         self._values = dict(self._defaults)
         self._applies: dict[str, list[Apply]] = {}
         #: For each directive that collects lines, the lines that gave its value, for error messages.
@@ -399,6 +399,8 @@ class Config:
                     enter_folder(self.text("dir"))
                 except OSError as error:
                     raise line.error((error.strerror or str(error)).encode()) from error
+        if "appendonly" not in self.chosen and not self.save_points():
+            self._values["appendonly"] = False  # `save ""` is how users of Redis turn persistence off
         if self.value("replicaof") and self.flag("cluster-enabled"):
             raise ConfigError("", 0, b"", b"replicaof directive not allowed in cluster mode")
 

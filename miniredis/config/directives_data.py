@@ -228,7 +228,12 @@ APPEND_ONLY: Final = DirectiveGroup(
     "Append-only file",
     "Every change is appended to a log of commands, which is rewritten when it has grown too long.",
     [
-        Directive("appendonly", _YES_NO, "no", "Write every change to the append-only file."),
+        Directive(
+            "appendonly",
+            _YES_NO,
+            "yes",
+            "Write every change to the append-only file. If the server starts without save points, the default is no.",
+        ),
         Directive(
             "appendfilename",
             Text(

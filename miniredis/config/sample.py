@@ -34,8 +34,9 @@ _HEAD: Final = """\
 # keeps its comments. Directives marked (start) are read only at the start.
 """
 
-#: Examples for directives that collect lines and so have no default to show.
+#: Examples for directives without one default: they collect lines, or their default depends on another directive.
 _EXAMPLES: Final = {
+    "appendonly": ["appendonly yes"],
     "include": ["include conf.d/*.conf"],
     "loadmodule": ["loadmodule miniredis.modules.json"],
     "rename-command": ["rename-command FLUSHALL flush-all-of-it", 'rename-command DEBUG ""'],

@@ -29,6 +29,7 @@ def serve(tmp_path: Path) -> Iterator[Serve]:
     def start(**directives: bytes) -> MiniRedisService:
         config = Config()
         settings = {"dir": str(tmp_path).encode(), "bind": b"127.0.0.1", "save": b"", "port": b"0", **directives}
+        config.assign("appendonly", b"no")
         for name, value in settings.items():
             config.assign(name.replace("_", "-"), value)
         service = MiniRedisService(config, EPollReactor())

@@ -102,7 +102,7 @@ def test_a_restart_that_would_lose_writes_is_listed_without_a_file(
     site: Installation, monkeypatch: pytest.MonkeyPatch, change: str, subject: str, remedy: str
 ) -> None:
     monkeypatch.setattr("app.configured.start_or_exit", lambda given, name: start_or_exit(given[1:], name))
-    process = site.start("--replicaof", "127.0.0.1", "1")
+    process = site.start("--replicaof", "127.0.0.1", "1", "--save", "")
     process.server.replication.replication.follow("127.0.0.1", 2)
     assert after(process, 21) == {}
     site.run(change)

@@ -11,7 +11,7 @@ from config.building import loaded, no_files, values
 from miniredis.config.config import Config
 from miniredis.config.directive import Directive
 from miniredis.config.directives import all_directives
-from miniredis.config.reader import FindFiles
+from miniredis.config.reader import FindFiles, read_lines
 from miniredis.config.rewriter import rewrite, written_word
 from miniredis.config.values import Integer, Refused
 from miniredis.resp.quoting import split_arguments
@@ -89,7 +89,7 @@ def test_sizes_are_written_with_the_largest_exact_unit() -> None:
 def test_outdated_lines_are_removed() -> None:
     assert rewritten(b"hz 10\nport 1\nhz 20\n") == b"hz 20\nport 1\n"
     assert rewritten(b"save 60 1\nport 1\nsave 30 2\nsave 5 5\n", (b"save", b"7 7")) == b"save 7 7\nport 1\n"
-    assert rewritten(b"save 60 1\n", (b"save", b"")) == b'save ""\n'
+    assert rewritten(b"appendonly no\nsave 60 1\n", (b"save", b"")) == b'appendonly no\nsave ""\n'
     assert rewritten(b"save 60 1\nport 1\n", (b"save", b"7 7 8 8")) == b"save 7 7\nsave 8 8\nport 1\n"
     config = loaded(b"replicaof 1.2.3.4 5\nport 1\n")
     config.assign("replicaof", b"no one")
@@ -172,3 +172,18 @@ def test_a_rewritten_file_gives_the_same_values(
 @given(st.binary(max_size=12))
 def test_a_written_word_is_parsed_unchanged(word: bytes) -> None:
     assert split_arguments(b"name " + written_word(word)) == [b"name", word]
+
+
+@pytest.mark.parametrize(
+    ("text", "change", "expected"),
+    [
+        (b"", (b"save", b""), True),
+        (b'save ""\n', (b"appendonly", b"yes"), True),
+        (b'save ""\n', (b"save", b"60 1"), False),
+        (b"", (b"appendonly", b"no"), False),
+    ],
+)
+def test_the_log_stays_as_it_is_although_its_default_depends_on_save(text, change, expected):
+    config = Config()
+    config.load(read_lines(rewritten(text, change)))
+    assert config.flag("appendonly") is expected

@@ -57,6 +57,7 @@ def our_backend() -> Backend:
     config = Config()
     config.assign("enable-debug-command", b"yes")
     config.assign("save", b"")
+    config.assign("appendonly", b"no")
     server = MemoryServer(config)
 
     def connect() -> Connection:

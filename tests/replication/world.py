@@ -291,7 +291,7 @@ class Node(MemoryServer):
     def __init__(self, world: ServerNetwork, number: int, options: dict[str, str]) -> None:
         config = Config()
         defaults = {"port": str(number), "enable_debug_command": "yes", "repl_diskless_sync_delay": "0"}
-        for name, value in {**defaults, **options}.items():
+        for name, value in {"appendonly": "no", **defaults, **options}.items():
             config.assign(name.replace("_", "-"), value.encode())
         # A restarted process draws other ids than before.
         world.births += 1

@@ -25,7 +25,7 @@ SHARED: Final = ProblemKind(
 #: While the server differs from its files, they are read this often: the operator may mend them by hand.
 READ_AGAIN_MS: Final = 5000
 #: The directives that decide about the data after a restart.
-WATCHED: Final = ("replicaof", "appendonly")
+WATCHED: Final = ("replicaof", "appendonly", "save")
 
 
 class ConfigurationHealth:
@@ -40,7 +40,7 @@ class ConfigurationHealth:
             [each for each in config.loaded_lines if not each.depth and each.where != file.path]
         )
         lines = self._watched(config.loaded_lines)
-        self._folder_turns_log_on = config.flag("appendonly") and "appendonly" not in lines
+        self._folder_turns_log_on = "appendonly" in config.chosen - lines.keys()
         #: By directive: the value after a restart.
         self._values = self._values_of(lines)
         self._rewrites = 0
@@ -72,7 +72,7 @@ class ConfigurationHealth:
             role = f"a replica of {primary.decode(errors='replace')}" if primary else "a primary"
             yield "replicaof", f"The role has changed, but a restart would make this server {role} again"
         if config.flag("appendonly") and self._values["appendonly"] == b"no":
-            yield "appendonly", "appendonly is on only by CONFIG SET, so a restart would not load the log"
+            yield "appendonly", "appendonly is on only by CONFIG SET, so a restart would turn it off"
 
     def _remedy(self, name: str) -> str:
         if not self._file.path:
