@@ -65,9 +65,6 @@ ENDS_UNSAVED: Final = "The server ends although it could not save."
 class ServerProcess(OrderedService):
     """The service that both twistd and miniredis-server run; its child is the server."""
 
-    #: Servers may share a folder with each other, but not with that of `miniredis.open`.
-    folder_lock_mode = LockMode.SHARED
-
     def __init__(self, start: Start, reactor: Any) -> None:
         self.start = start
         self.config = start.config
@@ -248,6 +245,9 @@ class ServerProcess(OrderedService):
         if self._keeps_data():
             self._lock_folder()
             self._check_folder()
+        elif not self.config.sentinel and Folder(os.getcwd()).is_locked():
+            self.server.log("notice", f"{os.getcwd()} is in use by another server, whose files are not loaded")
+            self.server.persistence.persistence.startup.start_files.is_guest = True
         capacity, sessions = ClientCapacity(self.config, self.server.log), self.server.engine.clients.sessions
         self.server.engine.storage.reserve_descriptors = lambda count: capacity.reserve(count, len(sessions))
         try:
@@ -260,6 +260,7 @@ class ServerProcess(OrderedService):
             super().privilegedStartService()  # type: ignore[no-untyped-call]
         except ListenFailed as problem:
             # The reasons are in the log.
+            self._unlock_folder()
             raise SystemExit(1) from problem
         self.take_own_identity()
 
@@ -302,15 +303,16 @@ class ServerProcess(OrderedService):
             self.engine.problems.remove(LOG_FAILS)
 
     def _lock_folder(self) -> None:
-        """Without the append-only file, whose lock would tell, each server would overwrite the other's data."""
+        """Lock the folder: with appendonly off, no other lock keeps two servers from exchanging their data."""
         try:
             folder = Folder(os.getcwd())
-            self._folder_lock = folder.lock_data(self.folder_lock_mode)
+            self._folder_lock = folder.lock_data(LockMode.EXCLUSIVE)
         except OSError:  # the folder cannot be locked
             return
-        if self._folder_lock is None and os.path.isdir(folder.private):  # else the lock is that of another program
-            user = "miniredis.open()" if self.folder_lock_mode is LockMode.SHARED else "a miniredis-server"
-            self.server.log("warning", f"The folder {folder.path} is in use by {user}. Stop that one first.")
+        if self._folder_lock is None:
+            user = "miniredis.open()" if folder.is_served() else "another server"
+            remedy = "Stop that one first, or give each server a dir of its own."
+            self.server.log("warning", f"The folder {folder.path} is in use by {user}. {remedy}")
             raise SystemExit(1)
 
     def startService(self) -> None:

@@ -74,6 +74,7 @@ class Cluster(LocalNode):
         engine.role.node_options[RECORD_OPTION] = self._answer_inquiry
         engine.parts.add(self)
         engine.role.mode = b"cluster"
+        engine.role.starts_as_replica = self.participant.view.myself.is_replica
         engine.admission.rules[GATE_CLUSTER] = engine.admission.slot_rule = world.routing
         engine.admission.gates |= GATE_CLUSTER
         engine.pubsub.on_publish.append(HeldMessages(engine, self.participant.publish).publish)

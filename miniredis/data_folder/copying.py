@@ -16,14 +16,12 @@ from miniredis.data_folder import names
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import Directives, Folder
 from miniredis.data_folder.format_record import RECORD_LINE
+from miniredis.data_folder.log_lock import is_locked
 from miniredis.data_folder.settings import (
-    AUX_BYTES,
     SETTINGS_FILE,
     file_name,
     inherited,
-    is_written_without_log,
     settings_text,
-    word_of,
 )
 
 #: The most that one step copies: the log's syncs may wait behind it.
@@ -120,10 +118,10 @@ def _take_files(disk: Disk, source: str, target: str, directives: Directives, ma
     held = set(filter(_SEGMENT.search, _log_files(target, log))).intersection(files)
     for name in {*_log_files(target, log), *single} - held:
         _remove(disk, os.path.join(target, name))
-    has_log = b"\nfile " in b"\n" + manifest and word_of(directives, "appendonly").lower() != "no"
-    is_enough = has_log and (RECORD_LINE in manifest or listed)  # an upgrade may need the snapshot
-    if is_enough and not is_written_without_log(_read(disk, os.path.join(source, snapshot), AUX_BYTES)):
+    # A start compares the snapshot with the log, but a server that is writing that log has the newest data in it.
+    if RECORD_LINE in manifest and is_locked(manifest_path.removesuffix(names.MANIFEST) + names.LOCK):
         single.remove(snapshot)
+    saved = _identity(disk, os.path.join(source, snapshot))
     if files:
         os.makedirs(os.path.join(target, log), 0o700, exist_ok=True)
     with ExitStack() as stack, suppress(FileNotFoundError):
@@ -141,7 +139,7 @@ def _take_files(disk: Disk, source: str, target: str, directives: Directives, ma
         if _read(disk, manifest_path) == manifest:
             for new, descriptor in opened.items():
                 _copy_open_file(disk, descriptor, new)
-            return True
+            return snapshot not in single or _identity(disk, os.path.join(source, snapshot)) == saved
     return False
 
 
@@ -160,9 +158,15 @@ def has_broken_link(folder: str) -> bool:
     return not all(os.path.exists(os.path.join(at, name)) for at, _, files in os.walk(folder) for name in files)
 
 
-def _read(disk: Disk, path: str, size: int = -1) -> bytes:
+def _identity(disk: Disk, path: str) -> object:
     with suppress(FileNotFoundError):
-        return disk.read_file(path) if size < 0 else disk.read_part(path, 0, size)
+        return disk.identity(path)
+    return None
+
+
+def _read(disk: Disk, path: str) -> bytes:
+    with suppress(FileNotFoundError):
+        return disk.read_file(path)
     return b""
 
 

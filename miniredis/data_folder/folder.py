@@ -165,7 +165,7 @@ class Folder:
         return sharing.lock_file(self.file("server.lock"), mode)
 
     def lock_data(self, mode: LockMode) -> int | None:
-        """The lock that keeps ordinary servers, which share it, and an embedded one out of each other's folder."""
+        """The lock of the one server that keeps its data here."""
         return sharing.lock_folder(self.path, self.file("folder.lock"), mode)
 
     def has_server(self) -> bool:
@@ -185,7 +185,7 @@ class Folder:
         """Whether a miniredis server of any kind keeps its data here.  This creates no file.  Does not raise."""
         with suppress(OSError):
             if operating_system.has(operating_system.Feature.UNIX_SOCKETS) or os.path.exists(self.file("folder.lock")):
-                return not _was_free(self.lock_data(LockMode.EXCLUSIVE))
+                return not _was_free(self.lock_data(LockMode.SHARED))
         return False
 
     def has_users(self) -> bool:

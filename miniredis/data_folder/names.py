@@ -41,7 +41,7 @@ RESERVE: Final = ".reserve"
 #: Release 0.4 wrote this file, which only saved time.
 KEY_MAP: Final = ".keymap"
 HISTORY: Final = ".history"
-#: The manual's way to restore a snapshot adds this to the name of the log's folder.
+#: A user adds this to the name of a log or a snapshot to do without it, as the manual and the refusals advise.
 REPLACED: Final = ".old"
 UNREAD: Final = ".unread-"
 TEMPORARY: Final = ".tmp"

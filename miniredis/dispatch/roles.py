@@ -273,6 +273,8 @@ class ServerRole:
         #: standalone, cluster or sentinel.
         self.mode = b"standalone"
         self.is_replica = False
+        #: It is known before the data is loaded, while a node of a cluster takes its role only afterwards.
+        self.starts_as_replica = False
         #: What the loaded files say about `Replication.lacks_data`: 1 if they have the data, 0 if not, or nothing.
         self.loaded_has_data = b""
         #: The replication offset at the end of the loaded log; 0 if that has none.

@@ -24,7 +24,6 @@ from miniredis.data_folder.settings import (
     word_of,
 )
 from miniredis.embedded.control import ask_for_backup
-from miniredis.embedded.threads import warn_later
 
 
 def names_with_data(source: str, directives: Directives) -> Directives:
@@ -54,16 +53,16 @@ def copy_data(source: str, target: str, directives: Directives, may_refer: bool 
         _copy_settings(folder, target)
         operating_system.replace_file(os.path.join(target, names.SNAPSHOT), os.path.join(target, snapshot))
     else:
-        with suppress(OSError):  # without the note, a gap in the log is only reported
-            if exists(os.path.join(source, log)) and (note := folder.read(SYNCED_NOTE)):
+        with suppress(OSError):  # the note tells of a gap in the log, and of a log that is gone
+            is_restored = not exists(os.path.join(source, log)) and exists(os.path.join(source, log + names.REPLACED))
+            if not is_restored and (note := folder.read(SYNCED_NOTE)):
                 Folder(target).write(SYNCED_NOTE, note)
         take_moment(folder.disk, source, target, directives, may_refer)
         if FileNames.of(_copy_settings(folder, target)) != FileNames.of(remembered):  # the old names may be gone
             raise OSError(errno.EBUSY, "its files have just got other names; open it again")
-    has_log = any(exists(os.path.join(target, name)) for name in (log, prefix))
-    is_restored = exists(os.path.join(source, log + names.REPLACED))
-    if not (has_log or is_unlogged or is_restored) and exists(folder.file(SYNCED_NOTE)):
-        warn_later(f"{os.path.join(source, log)} is gone, so only {snapshot} is read, which may be older")
+    has_log = any(
+        exists(os.path.join(target, name)) for name in (log, prefix, os.path.join(PRIVATE_FOLDER, SYNCED_NOTE))
+    )
     # With the log on, the server would copy the snapshot as its base.
     return {} if has_log or any(word_of(directives, name, "0") != "0" for name in LIMITS) else {"appendonly": [["no"]]}
 

@@ -25,8 +25,9 @@ from miniredis.formats.manifest import (
 )
 from miniredis.persistence import remedies
 from miniredis.persistence.loading import Inaccessible, LoadedFile, LoadError, inaccessible
-from miniredis.persistence.log_state import LogOnDisk, Rereader, fingerprint
+from miniredis.persistence.log_state import LogOnDisk, Rereader
 from miniredis.persistence.lost_manifest import LogFolder, keep_spare
+from miniredis.persistence.snapshot_note import SnapshotNote
 
 _DISPOSABLE: Final = (names.KEY_LIST, names.RESERVE, names.KEY_MAP)
 _NOTES: Final = (names.LOCK, names.SNAPSHOT_NOTE, names.USES, names.SPARE, names.GIT_ATTRIBUTES)
@@ -82,7 +83,7 @@ class AofFiles:
         try:
             self.lock.acquire(self.lock_path())
         except LogInUse as problem:
-            raise FilesInUse(f"{problem}. Give each server its own dir, appenddirname or appendfilename") from None
+            raise FilesInUse(f"{problem}. Give each server a dir of its own") from None
         except OSError as problem:
             return problem.strerror or str(problem)
         return ""
@@ -91,7 +92,7 @@ class AofFiles:
         """Raise if another program writes the log.  Redis and Valkey take no lock, so only a lease shows them."""
         if self.lock is None:
             return
-        if path := foreign_written(self.path(self.prefix()), self._single_file(), self.lock.path == self.lock_path()):
+        if path := foreign_written(self.path(self.prefix()), self.single_file(), self.lock.path == self.lock_path()):
             raise FilesInUse(f"Another program is writing {path}. Stop it first, or use another dir")
 
     def release(self) -> None:
@@ -102,9 +103,9 @@ class AofFiles:
         """Whether another server is writing these files."""
         if self.lock is None or self.lock.path == self.lock_path():
             return False
-        return is_locked(self.lock_path()) or bool(foreign_written(self.path(self.prefix()), self._single_file()))
+        return is_locked(self.lock_path()) or bool(foreign_written(self.path(self.prefix()), self.single_file()))
 
-    def _single_file(self) -> str:
+    def single_file(self) -> str:
         """The path at which Redis before version 7 has its log."""
         return os.path.join(self.config.string("dir"), self.config.string("appendfilename"))
 
@@ -172,9 +173,13 @@ class AofFiles:
         self.note_known()
         self._uncommitted_state = earlier
 
+    def is_loaded(self) -> bool:
+        """Whether this server has loaded or written the files, however they may have changed since."""
+        return self._known_folder == self.folder()
+
     def is_known(self) -> bool:
         """Whether the files are as they were at `note_known`.  Raises OSError."""
-        if self._known_folder != self.folder():
+        if not self.is_loaded():
             return False
         is_untouched = bool(self._known_identities) and self._known_identities == self._identities()
         try:
@@ -249,32 +254,8 @@ class AofFiles:
         """Raises OSError."""
         return LogOnDisk(self.disk, self._reader, self.manifest_path(), self._written)
 
-    # -- the RDB file
-
-    def note_snapshot(self, path: str) -> None:
-        """Record that the log has all data of this RDB file.  If the record is lost, the file is merely kept."""
-        with suppress(OSError):
-            text = b"%b %b\n" % (self._snapshot_identity(path), self.on_disk().state())
-            descriptor = self.disk.open_new(self.path(self.prefix()) + names.SNAPSHOT_NOTE)
-            try:
-                self.disk.write_all(descriptor, text)
-            finally:
-                self.disk.close(descriptor)
-
-    def continues_snapshot(self, path: str) -> bool:
-        """Whether this is the RDB file of `note_snapshot`, and the log has only grown since."""
-        try:
-            identity, _, state = (
-                self.disk.read_file(self.path(self.prefix()) + names.SNAPSHOT_NOTE).strip().partition(b" ")
-            )
-            return identity == self._snapshot_identity(path) and self.on_disk().has_passed(state)
-        except OSError:
-            return False
-
-    def _snapshot_identity(self, path: str) -> bytes:
-        """Checksum and modification time: a restored backup must be loaded even if its bytes are the same."""
-        _, _, changed_ns, size = self.disk.identity(path)
-        return b"%08x.%d" % (fingerprint(self.disk, path, size), changed_ns)
+    def snapshot_note(self) -> SnapshotNote:
+        return SnapshotNote(self.disk, self.path(self.prefix()))
 
     # -- names
 
@@ -337,16 +318,20 @@ class AofFiles:
             raise self._bad_manifest(f"{path}: {problem}") from None
         except OSError as problem:
             raise inaccessible(problem, path) from None
-        if self.manifest.is_empty():
-            stray = [name for name in self._strays() if not _is_temporary(name)]
-            if stray and not disk.exists(path):
-                raise self._bad_manifest(f"{self.folder()} has files ({stray[0]}) but no manifest to say what they are")
+        if self.manifest.is_empty() and not disk.exists(path) and (left := self._remains()):
+            raise self._bad_manifest(f"{self.folder()} has files ({left[0]}) but no manifest to say what they are")
         entries = self.manifest.files()
         if entries:
             self._refuse_older_manifest()
         for entry in entries:
             self._check_file(entry, entry is entries[-1])
         return self.to_load()
+
+    def _remains(self) -> list[str]:
+        """The names of the files that are written only after a manifest, those with data first."""
+        notes = [os.fsdecode(self.prefix()) + each for each in (names.SPARE, names.SNAPSHOT_NOTE, names.USES)]
+        found = [name for name in self._strays() if name.endswith(names.KEY_LIST) or not _is_temporary(name)]
+        return found + [name for name in self._names() if name in notes]
 
     def _refuse_older_manifest(self) -> None:
         path = self.manifest_path()
@@ -427,7 +412,7 @@ class AofFiles:
 
     def _take_over_old_file(self) -> None:
         """Import a single append-only file from `dir` as the base."""
-        old, name = self._single_file(), self.prefix()
+        old, name = self.single_file(), self.prefix()
         there = self.disk.exists(self.path(name))
         if not self.disk.exists(old) and not there:
             return
@@ -437,6 +422,7 @@ class AofFiles:
         self.disk.make_folder(self.folder())
         if not there:
             self.disk.rename(old, self.path(name))
+        self.snapshot_note().suspend()  # with our manifest, an RDB file without a note would look like a backup
         self.save(manifest)
 
     def begin_folder(self) -> None:

@@ -29,6 +29,7 @@ from miniredis.persistence.aof_files import AofFiles, FilesInUse
 from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.checkpoints.checkpoints import Checkpoints
 from miniredis.persistence.loading import LoadError
+from miniredis.persistence.snapshot_note import PASSED_OVER
 from miniredis.persistence.snapshots import Snapshots
 
 #: How often the log's other files are checked.  Also how long a program that changes them gets to finish.
@@ -219,11 +220,52 @@ class LiveLog:
                 return False
         return True
 
+    def before_new_snapshot(self) -> None:
+        """After a crash, the log must not end before the new RDB file, and that file must not look like a backup.
+
+        A thread or a child may call it.  Raises OSError, unless the log is in trouble and needs the snapshot.
+        """
+        if (log := self.log) is not None:
+            tolerated = OSError if log.trouble() else FileNotFoundError  # a checkpoint may have replaced the file
+            with suppress(tolerated):
+                self.disk.sync_path(log.path)
+            with suppress(tolerated):
+                self.files.snapshot_note().suspend()
+
+    def expect_snapshot(self) -> None:
+        """Call it before a log is begun or continued beside an RDB file that its note may lack."""
+        note = self.files.snapshot_note()
+        if self.disk.is_file(self.snapshots.path()) and self._is_unnoted() and not note.is_suspended():
+            with suppress(OSError):  # a server must start on a full disk; a later start may then have to ask
+                note.suspend()
+
+    def has_foreign_snapshot(self) -> bool:
+        """Whether another program has put an RDB file in place while the log was on."""
+        path = self.snapshots.path()
+        return (
+            self.log is not None
+            and self.disk.is_file(path)
+            and not self.snapshots.is_known(path)
+            and self._is_unnoted()
+        )
+
+    def _is_unnoted(self) -> bool:
+        with suppress(OSError):
+            return not self.files.snapshot_note().state_of(self.snapshots.path(), self.files.on_disk())
+        return True
+
     def note_snapshot(self) -> None:
-        """Let the log record the RDB file, if it has all its data."""
-        log, path = self.log, self.snapshots.path()
-        if log is not None and log.has_base and not log.trouble() and self.snapshots.is_known(path):
-            self.files.note_snapshot(path)
+        """Let the log record the RDB file if this server wrote or loaded it, or has expected it."""
+        log, path, note = self.log, self.snapshots.path(), self.files.snapshot_note()
+        if (
+            self.snapshots.child is not None or not self.files.is_loaded()
+        ):  # that writer may be about to rename its file
+            return
+        with suppress(OSError):
+            if log is not None and log.has_base and not log.trouble() and self.snapshots.is_known(path):
+                note.record(path, (on_disk := self.files.on_disk()).state(), on_disk)
+            elif note.is_suspended():
+                note.record(path, PASSED_OVER if self.disk.is_file(path) else b"", self.files.on_disk())
 
     def state_for_snapshot(self) -> bytes:
         """The state of the log for an RDB file that is written now."""

@@ -7,8 +7,7 @@ power failure a file can have its new size without the data.
 When it loads an append-only file, the server
 
 - does not start if a checksum is wrong, and logs the offset;
-- does not start if a base file or a completed file is shorter than it was.  The last file may be, since Redis's
-  users remove commands from its end; if a regular stop had left it longer, the start lists a problem (startup.py);
+- does not start if a file is shorter than the manifest says, which for the last one is its size at a regular stop;
 - accepts data after the last checksum, such as writes just before the process was killed or commands that redis-server
   appended.  It logs their size, and the next checksum covers them;
 - removes an incomplete record at the end, or the zero bytes that a power failure can leave there

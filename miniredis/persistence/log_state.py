@@ -118,8 +118,25 @@ class LogOnDisk:
         entry = next((each for each in manifest.increments if each.sequence == int(found[1])), None)
         return self._state_at(manifest, entry, int(found[2])) == state
 
-    def has_segments(self) -> bool:
-        return self._manifest is not None and len(self._manifest.segments) > 0
+    def may_have_passed(self, state: bytes) -> bool:
+        """As `has_passed`, but also true for the earlier form of a state, which cannot be checked."""
+        return b"-" in state or self.has_passed(state)
+
+    def ends_before(self, state: bytes) -> bool:
+        """Whether this log has had that state, and has lost its end since."""
+        earlier, now = _STATE.fullmatch(state), _STATE.fullmatch(self.state())
+        if earlier is None or now is None or earlier[0][:8] != now[0][:8]:
+            return False
+        return (int(now[1]), int(now[2])) < (int(earlier[1]), int(earlier[2]))
+
+    def has_record(self) -> bool:
+        """Whether the manifest has the record of its format.  Its server then kept a note of its RDB files too."""
+        return self._manifest is not None and self._manifest.record is not None
+
+    def base_time_ns(self) -> int:
+        """When the base was written or copied; 0 without one."""
+        base = self._manifest.base if self._manifest is not None else None
+        return self._disk.identity(self._path(base))[2] if base and self._disk.is_file(self._path(base)) else 0
 
     def has_file(self, path: str) -> bool:
         return self._manifest is not None and path in map(self._path, reversed(self._manifest.files()))

@@ -28,7 +28,7 @@ from miniredis.persistence.live_log import CHECK_EVERY_NS, LiveLog, LogState
 from miniredis.persistence.loading import Loading
 from miniredis.persistence.rewriting import Operation, Rewriter
 from miniredis.persistence.snapshots import SNAPSHOT, Snapshots
-from miniredis.persistence.startup import NEEDS_LOG, UNLISTED_WRITES, Startup
+from miniredis.persistence.startup import NEEDS_LOG, Startup
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.persistence.writers import Writer
 
@@ -61,6 +61,7 @@ class Persistence:
         self.snapshots.is_other_child_active = self._has_further_child
         self.snapshots.on_outcome = self._snapshot_ended
         self.snapshots.log_state = self.live.state_for_snapshot
+        self.snapshots.before_replacing = self.live.before_new_snapshot
         #: The message for the user if the latest `stop` could not write its snapshot; otherwise empty.
         self.stop_failure = ""
         self._is_stopped = False
@@ -260,7 +261,6 @@ class Persistence:
 
     def _data_replaced(self, functions: list[bytes]) -> None:
         """Start a new log with its own base, or else save where Redis keeps the file of a full sync as its RDB file."""
-        self.engine.problems.remove(UNLISTED_WRITES)  # as after a crash during the first base of the last full sync
         if self.log is None:
             # A file without data would keep nothing, and let a failover choose this replica after a crash.
             if (self.engine.keyspace.total_keys() > 0 or functions) and self.snapshots.save_points():
@@ -288,7 +288,8 @@ class Persistence:
                 self.startup.loading.close()
             self.close()
             return True
-        if self._is_log_lost():
+        # Redis refuses to stop during a first base.  That must not surprise a user who has not asked for the log.
+        if self._is_log_lost() or (self.live.is_writing_first_base() and "appendonly" not in self.engine.config.chosen):
             self.finish_first_base()
         elif self.checkpoints.lacks_files:
             self.rewriter.finish_checkpoints()
@@ -311,7 +312,7 @@ class Persistence:
         # If the log lacks writes, or was given up, only a snapshot can keep them.
         needs_snapshot = not is_logged or (self._has_given_up_log and self.log is None)
         is_usual = bool(self.snapshots.save_points()) or self.snapshots.is_kept_beyond_maxdisk()
-        is_usual = is_usual and not self._would_hide_log()
+        is_usual = is_usual and not self.live.has_foreign_snapshot()  # a backup, about which the next start asks
         wanted = (is_usual or needs_snapshot) if save is None else save
         if wanted and not config.sentinel:
             self.engine.log("notice", "Saving the final RDB snapshot before exiting.")
@@ -333,13 +334,6 @@ class Persistence:
             self._note_end()
             self.close()
         return is_logged
-
-    def _would_hide_log(self) -> bool:
-        """Whether a new RDB file would add nothing, but count as newer than a log that has more and was not loaded."""
-        if self.log is not None or self.snapshots.changes() or self.files.is_known():
-            return False
-        path = self.snapshots.path()
-        return self.snapshots.is_known(path) and self.files.continues_snapshot(path)
 
     def _note_end(self) -> None:
         if self.log is not None and not self.checkpoints.is_passive:

@@ -7,17 +7,27 @@ from __future__ import annotations
 
 import os
 import re
+from itertools import count, filterfalse
 from typing import Final
+
+from miniredis.data_folder import names
 
 CHECK_AOF: Final = "miniredis-check-aof"
 IN_BASE: Final = "the functions, the definitions of indexes and other data outside keys"
 _PLAIN: Final = re.compile(r"[\w/\\:.@+=,-]+")
 
 
+def _word(path: str) -> str:
+    return path if _PLAIN.fullmatch(path) else f'"{path}"'  # Windows knows only double quotes
+
+
 def _command(options: str, manifest: str) -> str:
-    # Windows knows only double quotes.
-    word = manifest if _PLAIN.fullmatch(manifest) else f'"{manifest}"'
-    return f"`{CHECK_AOF} {options} {word}`"
+    return f"`{CHECK_AOF} {options} {_word(manifest)}`"
+
+
+def _move_away(path: str) -> str:
+    free = (path + names.REPLACED + (f"-{number}" if number > 1 else "") for number in count(1))
+    return f"`mv {_word(path)} {_word(next(filterfalse(os.path.lexists, free)))}`"
 
 
 def fix(manifest: str, effect: str) -> str:
@@ -56,12 +66,31 @@ def renew_checksums(manifest: str) -> str:
 
 
 def without_log(manifest: str) -> str:
-    folder = os.path.dirname(manifest)
-    return f"To start from the RDB file if there is one, or else empty, move {folder} away"
+    return f"{_move_away(os.path.dirname(manifest))} lets it start from the RDB file if there is one, or else empty"
 
 
 def without_snapshot(path: str) -> str:
-    return f"To start without it, or with a backup in its place, move {path} away"
+    return f"{_move_away(path)} lets it start without that file, or with a backup in its place"
+
+
+def take_snapshot(path: str, log: str) -> str:
+    return f"{_move_away(log)} lets it load {os.path.basename(path)}"
+
+
+def take_log(snapshot: str) -> str:
+    return f"{_move_away(snapshot)} lets it load the append-only file"
+
+
+def accept_short_log(manifest: str) -> str:
+    return fix(manifest, "accepts the append-only file without its latest writes")
+
+
+def accept_lost_log(log_folder: str) -> str:
+    return f"`mkdir {_word(log_folder + names.REPLACED)}` accepts the loss"
+
+
+def drop_unlisted(manifest: str) -> str:
+    return f"{_command('--fix --force', manifest)} accepts the loss, and keeps these writes in a copy"
 
 
 DAMAGED_SEGMENT: Final = "With aof-checkpoints yes the server starts, and only the damaged values give errors"

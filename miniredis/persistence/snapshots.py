@@ -71,6 +71,8 @@ class Snapshots:
         #: Returns the state of the log for the next file; empty if there is no log.
         self.log_state: Callable[[], bytes] = _nothing_to_say
         self._log_state: bytes = b""
+        #: Called before a new file gets its name, also in a thread or a child.
+        self.before_replacing: Callable[[], None] = lambda: None
         #: False while the data is not that of any replication offset, as within a transaction.
         self._has_offset: bool = True
         #: Identities of files that were loaded or written here; others must not be overwritten without a copy.
@@ -167,6 +169,7 @@ class Snapshots:
     def _put_in_place(self, temporary: str, path: str) -> None:
         """May run in a child or a thread."""
         try:
+            self.before_replacing()
             if self.disk.is_file(path) and not self.is_known(path):
                 self.disk.set_aside(path)
             self.disk.put_in_place(temporary, path)

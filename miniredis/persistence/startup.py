@@ -14,7 +14,6 @@ from miniredis.data_folder.folder import Folder
 from miniredis.data_folder.settings import demand_known_format
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
-from miniredis.dispatch.problems import ProblemKind
 from miniredis.formats.aof import HAS_DATA_FIELD
 from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
@@ -26,21 +25,6 @@ from miniredis.persistence.set_aside import SetAside
 from miniredis.persistence.start_files import StartFiles
 
 NEEDS_LOG: Final = "hot-memory and maxdisk need appendonly yes"
-SHORTENED_LOG: Final = ProblemKind(
-    "shortened_log",
-    "Unless you have removed commands on purpose, stop the server and put a complete copy of the file back.",
-    expiry_ms=24 * 3_600_000,
-)
-LOST_LOG: Final = ProblemKind(
-    "lost_log",
-    "Unless you have removed it on purpose, stop the server and put a copy of that directory in its place.",
-    expiry_ms=24 * 3_600_000,
-)
-UNLISTED_WRITES: Final = ProblemKind(
-    "unlisted_writes",
-    "Unless you want the older data, stop the server and put the newer files and their manifest back.",
-    expiry_ms=24 * 3_600_000,
-)
 
 
 class Startup:
@@ -53,9 +37,7 @@ class Startup:
         self.snapshots = live.snapshots
         self.checkpoints = live.checkpoints
         self.history = rewriter.history
-        self.start_files = StartFiles(
-            self.engine.config, self.engine.keyspace, self.engine.log, self.disk, self.files, self.snapshots
-        )
+        self.start_files = StartFiles(self.files, self.snapshots)
         #: The load while it runs, and after its end.
         self.loading: Loading | None = None
         self.loaded: Loading | None = None
@@ -70,7 +52,6 @@ class Startup:
             elif self.checkpoints.room.has_limits():
                 raise LoadError(NEEDS_LOG)
             files = self.start_files.choose()
-            self._report_lost_log(files)
             if self.checkpoints.room.hot_memory:  # the load will write segments into the log's directory
                 self._set_aside_unread()
             loading = Loading(self.engine, self.disk, files)
@@ -123,7 +104,6 @@ class Startup:
             engine.log("notice", f"DB loaded from {source}: {seconds:.3f} seconds")
         if loading.skipped_empty:
             engine.log("warning", f"{loading.skipped_empty} empty keys were left out")
-        self._compare_with_stop(loading.files)
         if engine.config.flag("appendonly"):
             try:
                 self._open_log(loading.files)
@@ -131,6 +111,7 @@ class Startup:
                     self.live.log.append(0, END_OF_FIRST_RELEASE, None)
             except OSError as problem:
                 raise inaccessible(problem, self.files.folder()) from None
+        self.live.note_snapshot()
         self.checkpoints.load_uses()
         self.checkpoints.room.outdate()
         if not self.checkpoints.is_passive:
@@ -147,19 +128,6 @@ class Startup:
         advice = "Give each server its own dir or dbfilename"
         self.engine.log("warning", f"{other.program} (PID {other.pid}) may be saving to {snapshot} too. {advice}")
         return True
-
-    def _report_lost_log(self, chosen: list[LoadedFile]) -> None:
-        """List a problem if the log is gone.  The start goes on, since moving it away is the way to begin anew."""
-        if not any(file.is_log for file in chosen) and self.start_files.has_lost_log():
-            result = f"only {chosen[0].path} is loaded, which may be older" if chosen else "the database is empty"
-            cause = f"{self.files.folder()} had an append-only file, which is gone. So {result}"
-            self.engine.problems.enter(LOST_LOG, "", cause)
-
-    def _compare_with_stop(self, loaded: list[LoadedFile]) -> None:
-        for entry, file in zip(self.files.manifest.increments[-1:], loaded[-1:], strict=False):
-            if file.path == self.files.path(entry.name) and file.size < entry.size:
-                cause = f"{file.path} had {entry.size} bytes when the server stopped, and has only {file.size} now"
-                self.engine.problems.enter(SHORTENED_LOG, "", f"{cause}, so the latest writes are missing")
 
     def _set_aside_unread(self) -> None:
         start = self.start_files
@@ -195,20 +163,17 @@ class Startup:
             base = self._base_from_snapshot(loaded[0].copy_path)
             manifest = files.with_base(base, files.manifest.next_increment_sequence())
             self.history.before_commit(manifest, continues=False)()
+            self.live.expect_snapshot()
             files.save(manifest)
         files.begin_folder()
+        self.live.expect_snapshot()
         if not self.checkpoints.is_passive:
             files.sync_after_kill()
             files.renew_spare()
         for name in files.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted rewrite left")
         if strays := files.unread_strays():
-            later = files.later_writes() if files.manifest.increments and not self.checkpoints.is_passive else []
-            place = files.folder() if files.may_lack_lines() else files.move_aside(strays)
-            self.live.warn_of_strays(strays, place)
-            if later:
-                cause = f"{', '.join(map(os.path.basename, later))} in {place} has later writes than the loaded files"
-                self.engine.problems.enter(UNLISTED_WRITES, "", f"{cause}, but the manifest does not list it")
+            self.live.warn_of_strays(strays, files.folder() if files.may_lack_lines() else files.move_aside(strays))
         self.rewriter.complete_interrupted()
         if files.manifest.is_empty():
             base = files.next_base(self.engine.config.flag("aof-use-rdb-preamble"))
@@ -241,7 +206,6 @@ class Startup:
         self.live.size_after_rewrite = self.live.older_size + log.size
         self.live.use_log(log)
         files.note_known()
-        self.live.note_snapshot()
 
     def _base_from_snapshot(self, copy: str) -> ManifestEntry:
         """Move the copy of the loaded RDB file to the log's directory, as its base."""

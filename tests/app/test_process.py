@@ -751,5 +751,6 @@ def test_a_snapshot_that_is_a_mount_point_is_a_problem(start, process, tmp_path)
     process.privilegedStartService()
     assert "mounted alone" not in log_of(process)
     (tmp_path / "mounted.rdb").symlink_to("/proc")  # a mount point that needs no rights
+    process._unlock_folder()
     start("--port", "0", "--dbfilename", "mounted.rdb").privilegedStartService()
     assert ("mounted.rdb is mounted alone" in log_of(process)) == os.path.exists("/proc/self/mountinfo")

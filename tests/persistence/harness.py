@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import os
+import re
+import shlex
+import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -14,6 +17,7 @@ from miniredis.config.reader import read_lines
 from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.forkless import POLL_S
 from miniredis.dispatch.gates import GATE_LOADING, GATE_SNAPSHOT
+from miniredis.persistence.checks import check_aof
 from miniredis.persistence.info import provide_info
 from miniredis.persistence.persistence import Persistence
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -130,12 +134,24 @@ def only_the(failing: int) -> Callable[[int, str], bool]:
     return lambda number, name: number == failing
 
 
+def follow_remedy(refusal: object, effect: str = "") -> None:
+    """Run the first command of a refusal to start whose sentence has these words."""
+    (program, *words) = shlex.split(re.search(rf"`([^`]+)` (?:(?!\. )[^`])*{effect}", str(refusal))[1])
+    if program == "miniredis-check-aof":
+        assert check_aof.run(words, print) == 0
+    else:
+        subprocess.run([program, *words], check=True)
+
+
 class DiskServer(MemoryServer):
     """A server with persistence.  Work for the thread waits in `threads` until `run_threads`."""
 
     def __init__(self, folder: Path, disk: Disk | None = None, **options: str) -> None:
         config = Config()
-        for name, value in {"dir": str(folder), "save": "", "enable-debug-command": "yes", **options}.items():
+        usual = {"dir": str(folder), "save": "", "appendonly": "no", "enable-debug-command": "yes"}
+        for name, value in (usual | options).items():
+            if value is None:  # the server's own default
+                continue
             if name.startswith("json_"):  # a module's directive, which exists only once there is an engine
                 config.load(read_lines(f"{name.replace('_', '-')} {value}".encode()))
             else:

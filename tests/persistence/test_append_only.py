@@ -580,11 +580,11 @@ def test_files_of_an_interrupted_rewrite_are_removed(start: Start, folder: Path)
     strays = (
         "temp-rewriteaof-bg-123.aof",
         "appendonly.aof.9.base.rdb",
-        "appendonly.aof.9.incr.aof",
         "appendonly.aof.manifest.tmp",
     )
     for name in strays:
         (folder / name).write_bytes(b"x")
+    (folder / "appendonly.aof.9.incr.aof").touch()
     (folder / "notes.txt").write_bytes(b"x")
     manifest = folder / "appendonly.aof.manifest"
     (folder / "old").write_bytes(b"x")
@@ -610,6 +610,7 @@ def test_files_unknown_to_a_manifest_without_a_checksum_are_kept(start, server, 
     manifest.write_bytes(b"file appendonly.aof.1.base.rdb seq 1 type b\n")
     start(appendonly="yes").client().run("SET b 1")
     manifest.write_bytes(whole)
+    (folder / "appendonly.aof.2.incr.aof").unlink()
     assert start(appendonly="yes").client().run("GET a") == b"$1\r\n1\r\n"
 
 

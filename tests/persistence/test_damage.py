@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import random
 import re
+import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -13,7 +14,7 @@ import pytest
 from miniredis.formats.manifest import INCREMENT, ManifestEntry, parse_manifest
 from miniredis.persistence.checks import check_aof
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskServer, fill
+from persistence.harness import DiskServer, fill, follow_remedy
 
 Count = Callable[[str, int], None]
 LOG = {"appendonly": "yes", "aof_timestamp_enabled": "yes"}
@@ -125,16 +126,13 @@ def test_a_flipped_bit_never_loads_as_other_data(written: Written, count: Count)
 
 @pytest.mark.medium_after_first
 @pytest.mark.parametrize("share", [0, 0.5])
-def test_a_start_says_that_the_log_is_shorter_than_at_the_stop(written: Written, share: float) -> None:
+def test_a_start_refuses_a_log_that_is_shorter_than_at_the_stop(written: Written, share: float) -> None:
     path, manifest = written.file(".incr."), str(written.file(".manifest"))
     whole = written.files[path]
     path.write_bytes(whole[: whole.index(b"*", int(share * len(whole)))] if share else b"")
     assert check_aof.run([manifest], print) == 1
-    server = DiskServer(written.folder, None, **written.options).load()
-    (problem,) = server.engine.problems.listed()
-    assert problem.kind.name == "shortened_log"
-    assert server.said(f"{path} had {len(whole)} bytes when the server stopped")
-    server.persistence.stop(False)
+    with pytest.raises(LoadError, match="accepts the append-only file without its latest writes"):
+        DiskServer(written.folder, None, **written.options).load()
     path.write_bytes(whole)  # the remedy
     again = DiskServer(written.folder, None, **written.options).load()
     assert (again.digest(), again.engine.problems.listed()) == (written.digest, [])
@@ -163,18 +161,14 @@ def test_a_log_that_was_renamed_for_a_restore_is_not_lost(tmp_path: Path) -> Non
     assert DiskServer(tmp_path, appendonly="yes").load().engine.problems.listed() == []
 
 
-def test_a_history_tells_of_a_lost_log(tmp_path: Path) -> None:
-    (tmp_path / "appendonlydir.history").mkdir()
-    server = DiskServer(tmp_path, appendonly="yes").load()
-    assert [each.kind.name for each in server.engine.problems.listed()] == ["lost_log"]
-
-
-@pytest.mark.parametrize("had_log", [False, True])
-def test_a_folder_that_has_lost_its_log_says_so(tmp_path: Path, had_log: bool) -> None:
+@pytest.mark.parametrize("sign", ["appendonlydir.history", ".miniredis/synced"])
+def test_a_folder_that_has_lost_its_log_is_refused(tmp_path: Path, sign: str) -> None:
     (tmp_path / ".miniredis").mkdir()
-    if had_log:
-        (tmp_path / ".miniredis" / "synced").write_text("1 0 0")
-    for is_said in (had_log, False):  # the first start makes a new log
-        server = DiskServer(tmp_path, appendonly="yes").load()
-        assert [each.kind.name for each in server.engine.problems.listed()] == ["lost_log"] * is_said
-        assert server.persistence.stop(save=False)
+    assert DiskServer(tmp_path, appendonly="yes").load().persistence.stop(save=False)
+    shutil.rmtree(tmp_path / "appendonlydir")
+    (tmp_path / sign).mkdir()
+    for _ in range(2):
+        with pytest.raises(LoadError, match="has had an append-only file, but .* is gone") as refusal:
+            DiskServer(tmp_path, appendonly="yes").load()
+    follow_remedy(refusal.value, "accepts the loss")
+    assert DiskServer(tmp_path, appendonly="yes").load().persistence.stop(save=False)

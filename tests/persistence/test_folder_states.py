@@ -6,6 +6,7 @@ Data that was not loaded is never overwritten, the user is told of it, and each 
 from __future__ import annotations
 
 import logging
+import os
 import re
 import shlex
 import shutil
@@ -19,7 +20,7 @@ from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import PRIVATE_FOLDER
 from miniredis.persistence.checks import check_aof
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskServer
+from persistence.harness import DiskServer, follow_remedy
 
 OPTIONS = {"appendonly": "yes", "save": "3600 1", "forkless_policy": "prefer-forkless", "rdbcompression": "no"}
 #: Each version of the folder has one key, with its name.  They are equally long, so sizes do not tell files apart.
@@ -144,8 +145,7 @@ def prepare(folder: Path, versions: Versions, role: str, state: str) -> Keys:
 
 
 def remedies_in(refusal: str) -> list[list[str]]:
-    commands = [shlex.split(text) for text in re.findall(r"`(miniredis-check-aof [^`]+)`", refusal)]
-    return commands + [["move", path] for path in re.findall(r"move (\S+) away", refusal)]
+    return [shlex.split(text) for text in re.findall(r"`([^`]+)`", refusal)]
 
 
 def check_start(session: Session, folder: Path, expected: Keys, refusals: tuple[str, ...] = ()) -> None:
@@ -160,8 +160,8 @@ def check_start(session: Session, folder: Path, expected: Keys, refusals: tuple[
         for program, *words in remedies:
             shutil.rmtree(folder)
             shutil.copytree(before, folder)
-            if program == "move":
-                Path(words[0]).rename(folder / f"moved-{len(refusals)}")
+            if program in ("mv", "mkdir"):
+                {"mv": os.rename, "mkdir": os.mkdir}[program](*words)
             elif check_aof.run(words, print) != 0 and words[0] == "--renew-checksums":
                 assert "edited" not in folder.parent.name  # it is promised only for that
                 continue
@@ -265,7 +265,13 @@ def test_files_that_change_under_the_server_lose_nothing(versions: Versions, tmp
             server.persistence.close()
         else:
             assert server.persistence.stop(None)
-        assert keys_of(serve(folder)) == {PRESENT, b"before", b"after"}
+        try:
+            server = serve(folder)
+        except LoadError as refusal:  # it cannot know that the RDB file is no backup to restore
+            assert role == "dump.rdb" or (ending == "kill" and role in ("appendonlydir", "appendonly.aof.snapshot"))
+            follow_remedy(refusal, "load the append-only file")
+            server = serve(folder)
+        assert keys_of(server) == {PRESENT, b"before", b"after"}
         # The present log begins with the older one.
         assert expected - ({OLDER} if role != "dump.rdb" else set()) <= stored_in(folder)
 
@@ -351,15 +357,15 @@ def open_session(caplog: pytest.LogCaptureFixture) -> Session:
 
 
 @pytest.mark.slow
-def test_open_tells_the_application_of_a_backup_that_it_does_not_load(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture
-) -> None:
+@pytest.mark.parametrize("readonly", [False, True])
+def test_open_refuses_a_backup_beside_the_log(tmp_path: Path, readonly: bool) -> None:
     versions = Versions(tmp_path, rewrites=False, is_killed=False)
-    folder = versions.folder(PRESENT)
-    prepare(folder, versions, "dump.rdb", "older")
-    keys, (warning,) = open_session(caplog)(folder)
-    assert keys == {PRESENT} and "dump.rdb is not loaded" in warning
-    assert stored_in(Path(re.search(r"keep it as (\S+)\. ", warning)[1])) == {OLDER}
+    prepare(folder := versions.folder(PRESENT), versions, "dump.rdb", "older")
+    with pytest.raises(miniredis.OpenError, match="may be a restored backup") as refusal:
+        miniredis.open(folder, readonly=readonly)
+    follow_remedy(refusal.value, "load dump.rdb")
+    with miniredis.open(folder, readonly=readonly) as db:
+        assert db.client().keys() == [OLDER]
 
 
 @pytest.mark.nightly

@@ -13,7 +13,7 @@ from miniredis.data_folder.log_lock import LogInUse, LogLock, is_locked
 from miniredis.formats.aof import encode_command
 from miniredis.persistence.checks import check_aof
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskServer, Start
+from persistence.harness import DiskServer, Start, follow_remedy
 
 
 @pytest.fixture
@@ -145,6 +145,9 @@ def test_a_server_without_a_log_neither_cuts_nor_outdates_one_in_use(start: Star
         log.write(record[9:])
     assert second.persistence.stop(None)
     kill(first)
+    with pytest.raises(LoadError) as refusal:
+        DiskServer(first.folder, appendonly="yes").load()
+    follow_remedy(refusal.value, "load the append-only file")
     assert start(appendonly="yes").client().run("EXISTS a b") == b":2\r\n"
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from miniredis.formats.aof import encode_command
 from miniredis.persistence.loading import LoadError
-from persistence.harness import FaultyDisk, fill, only_the
+from persistence.harness import FaultyDisk, fill, follow_remedy, only_the
 
 LOG = {"appendonly": "yes", "forkless_policy": "prefer-forkless", "rdbcompression": "no"}
 LATE = encode_command([b"SET", b"a", b"late"])
@@ -73,9 +73,12 @@ def test_an_increment_that_the_manifest_does_not_list_is_kept(start, tmp_path):
     run(server := start(**LOG), "SET a 1")
     assert server.persistence.stop(False)
     (tmp_path / "appendonlydir/appendonly.aof.900.incr.aof").write_bytes(LATE)
+    with pytest.raises(LoadError, match="900.incr.aof has later writes") as refusal:
+        start(**LOG)
+    follow_remedy(refusal.value, "accepts the loss")
     assert run(server := start(**LOG), "BGREWRITEAOF", "GET a") == b"$1\r\n1\r\n"
     work(server)
-    assert [each.read_bytes() for each in tmp_path.glob("appendonlydir.unread-*/*")] == [LATE]
+    assert [each.read_bytes() for each in tmp_path.glob("appendonlydir/*.unread-*")] == [LATE]
 
 
 def test_a_rewrite_does_not_overwrite_a_file_with_the_name_of_its_base(start, tmp_path):

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
 
 from miniredis.app.configuration.remembered import follow_folder
 from miniredis.config.config import Config
-from miniredis.data_folder.folder import PRIVATE_FOLDER
 from miniredis.persistence.loading import LoadError
-from persistence.harness import DiskServer, Start
+from persistence.harness import DiskServer, Start, follow_remedy
 
 LOG = {"appendonly": "yes"}
+DEFAULTS = {"appendonly": None, "save": None}
+OF_REDIS = b"REDIS0003\xfe\0\0\x01b\x011\xff"
 
 
 def stop(server: DiskServer, save: bool = True) -> None:
@@ -24,12 +26,12 @@ def keys(server: DiskServer) -> list[bytes]:
     return sorted(server.client().run("KEYS *").split(b"\r\n")[2::2])
 
 
-def run(start: Start, key: str, save: bool = True, **options: str) -> list[bytes]:
+def run(start: Start, key: str, saves: bool = True, **options: str) -> list[bytes]:
     """One session that writes `key`; returns the keys found at its start."""
     server = start(**options)
     found = keys(server)
     server.client().run(f"SET {key} 1")
-    stop(server, save)
+    stop(server, saves)
     return found
 
 
@@ -69,51 +71,165 @@ def test_the_log_is_loaded_when_there_is_no_snapshot_but_a_save_point(start: Sta
     assert kept(tmp_path) == []
 
 
-def test_a_log_newer_than_the_snapshot_is_kept_when_it_is_not_loaded(start: Start, tmp_path: Path):
+@pytest.mark.parametrize("options", [DEFAULTS, LOG, {"save": "3600 1"}, {}], ids=str)
+def test_a_log_that_is_newer_than_its_snapshot_is_loaded_with_any_setting(start: Start, tmp_path: Path, options):
     run(start, "a", True, **LOG)
     run(start, "b", False, **LOG)  # as after kill -9: only the log contains `b`
-    server = start()
-    assert keys(server) == [b"a"]
-    assert server.said("may hold more than")
-    server.client().run("SET c 1")
-    stop(server)
+    assert run(start, "c", **options) == [b"a", b"b"]
+    assert (keys(start(**DEFAULTS)), kept(tmp_path)) == ([b"a", b"b", b"c"], [])
+
+
+def restore_older_backup(start: Start, folder: Path) -> None:
+    run(start, "a", True, **LOG)
+    backup = (folder / "dump.rdb").read_bytes()
+    run(start, "b", True, **LOG)
+    (folder / "dump.rdb").write_bytes(backup)
+
+
+def restore_same_bytes(start: Start, folder: Path) -> None:
+    run(start, "a", True, **LOG)
+    run(start, "b", False, **LOG)
+    os.utime(folder / "dump.rdb", (1, 1))
+
+
+def restore_first_snapshot(start: Start, folder: Path) -> None:
+    """The server has never saved."""
+    run(start, "a")
+    (folder / "dump.rdb").rename(folder / "monday.rdb")
     server = start(**LOG)
-    assert keys(server) == [b"a", b"c"]
-    assert server.said("appendonlydir.unread-1 now")
-    assert [each.kind.name for each in server.engine.problems.listed()] == ["unread_log"]
-    assert kept(tmp_path) == ["appendonlydir.unread-1"]
+    server.client().run("MSET a 1 b 1")
     stop(server, False)
-    (tmp_path / "dump.rdb").unlink()
-    (tmp_path / "appendonlydir").rename(tmp_path / "newer")
-    (tmp_path / "appendonlydir.unread-1").rename(tmp_path / "appendonlydir")
+    (folder / "monday.rdb").rename(folder / "dump.rdb")
+
+
+def restore_under_a_running_server(start: Start, folder: Path) -> None:
+    run(start, "a", True, **LOG)
+    backup = (folder / "dump.rdb").read_bytes()
+    (server := start(**DEFAULTS)).client().run("SET b 1")
+    server.client().run("SAVE")
+    (folder / "dump.rdb").write_bytes(backup)
+    assert server.persistence.stop(None)
+
+
+@pytest.mark.parametrize("options", [DEFAULTS, LOG], ids=str)
+@pytest.mark.parametrize(("effect", "found"), [("load dump.rdb", [b"a"]), ("load the append-only", [b"a", b"b"])])
+@pytest.mark.parametrize(
+    "restore", [restore_older_backup, restore_same_bytes, restore_first_snapshot, restore_under_a_running_server]
+)
+def test_a_backup_beside_the_log_is_refused_until_one_is_chosen(start, tmp_path, restore, effect, found, options):
+    (tmp_path / "appendonlydir.old").mkdir()  # of an earlier restore
+    restore(start, tmp_path)
+    for _ in range(2):
+        with pytest.raises(LoadError, match="may be a restored backup") as refusal:
+            start(**options)
+    follow_remedy(refusal.value, effect)
+    assert run(start, "c", False, **options) == found
+    assert keys(start(**options)) == [*found, b"c"]
+
+
+def test_a_copy_of_a_killed_servers_folder_is_no_restored_backup(start: Start, tmp_path: Path, tmp_path_factory):
+    run(start, "a", True, **LOG)
+    run(start, "b", False, **LOG)
+    copy = shutil.copytree(tmp_path, tmp_path_factory.mktemp("copy") / "data")
+    for path in copy.rglob("*"):
+        os.utime(path, (1, 1))
+    server = DiskServer(copy, None, **DEFAULTS).load()
+    assert (keys(server), server.said("is not loaded")) == ([b"a", b"b"], False)
+
+
+def test_a_snapshot_under_another_name_does_not_make_the_first_one_a_backup(start: Start):
+    server = start(**LOG, enable_protected_configs="yes")
+    for command in ("SET a 1", "SAVE", "SET b 1", "CONFIG SET dbfilename monday.rdb", "SAVE", "SET c 1"):
+        assert server.client().run(command) == b"+OK\r\n"
+    stop(server, False)
+    assert keys(start(**LOG)) == [b"a", b"b", b"c"]
+
+
+def test_a_kill_just_after_a_snapshot_needs_no_operator(start: Start):
+    run(start, "a", True, **LOG)
+    (server := start(**LOG)).client().run("BGSAVE")
+    server.client().run("SET b 1")
+    assert server.persistence.snapshots.child.wait()  # the server has not heard of its end
+    server.persistence.snapshots.child = None
     assert keys(start(**LOG)) == [b"a", b"b"]
 
 
-def test_starts_that_forget_appendonly_and_write_nothing_do_not_hide_the_log(start: Start, tmp_path: Path):
-    run(start, "a", True, **LOG)
-    run(start, "b", False, **LOG)
-    for _ in range(2):
-        server = start(save="3600 1")
-        assert keys(server) == [b"a"]
-        assert server.persistence.stop(None)
-    server = start(**LOG)
-    assert (keys(server), kept(tmp_path), server.engine.problems.listed()) == ([b"a", b"b"], [], [])
+@pytest.mark.parametrize(("effect", "found"), [("load dump.rdb", [b"a", b"b"]), ("accepts", [b"a"])])
+def test_a_log_that_ends_before_its_snapshot_is_refused(start: Start, tmp_path: Path, effect, found):
+    (server := start(**LOG)).client().run("SET a 1")
+    size = server.persistence.log.size
+    server.client().run("SET b 1")
+    server.client().run("SAVE")
+    os.truncate(server.persistence.log.path, size)  # after a kill, so the manifest has no size
+    with pytest.raises(LoadError, match="dump.rdb has writes that are missing") as refusal:
+        start(**LOG)
+    follow_remedy(refusal.value, effect)
+    assert run(start, "c", False, **LOG) == found
+    assert keys(start(**LOG)) == [*found, b"c"]
+
+
+@pytest.mark.parametrize("left", ["appendonly.aof.snapshot", "appendonly.aof.1-0123abcd.seg.aof.keys"])
+def test_the_remains_of_a_log_are_refused(start: Start, tmp_path: Path, left: str):
+    (tmp_path / "appendonlydir").mkdir()
+    (tmp_path / "appendonlydir" / left).write_bytes(b"x")
+    with pytest.raises(LoadError, match="but no manifest") as refusal:
+        start(**DEFAULTS)
+    follow_remedy(refusal.value)
+    assert keys(start(**DEFAULTS)) == []
+
+
+@pytest.mark.parametrize("is_single", [False, True])
+@pytest.mark.parametrize(
+    ("choice", "found"), [("yes", [b"a"]), ("no", [b"b"]), ("load dump.rdb", [b"b"]), ("load the append", [b"a"])]
+)
+def test_the_default_does_not_choose_between_the_files_of_redis(start, tmp_path, is_single, choice, found):
+    (tmp_path / "dump.rdb").write_bytes(OF_REDIS)
+    log = tmp_path / ("appendonly.aof" if is_single else "appendonlydir/appendonly.aof.1.incr.aof")
+    log.parent.mkdir(exist_ok=True)
+    log.write_bytes(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n")
+    if not is_single:
+        log.with_name("appendonly.aof.manifest").write_text(f"file {log.name} seq 1 type i\n")
+    with pytest.raises(LoadError, match="Nothing tells whether") as refusal:
+        start(**DEFAULTS)
+    if choice in ("yes", "no"):
+        assert run(start, "c", choice == "no", appendonly=choice) == found
+    else:
+        follow_remedy(refusal.value, choice)
+        assert run(start, "c", False, **DEFAULTS) == found
+    if not (is_single and choice == "no"):
+        assert keys(start(**DEFAULTS)) == [*found, b"c"]
+
+
+def test_a_stop_completes_a_first_base_that_the_user_has_not_asked_for(start: Start):
+    (server := start(**DEFAULTS)).client().run("SET a 1")
+    for replaced in server.engine.storage.on_data_replaced:  # as after a full synchronisation
+        replaced([])
+    assert server.persistence.live.is_writing_first_base() and server.persistence.stop(False)
+    assert keys(start(**DEFAULTS)) == [b"a"]
 
 
 @pytest.mark.parametrize("command", ["CONFIG SET appendonly yes", "BGREWRITEAOF"])
-def test_a_running_server_that_sets_an_unread_log_aside_lists_that(start: Start, command: str):
-    run(start, "a", True, **LOG)
-    run(start, "b", False, **LOG)
+def test_a_running_server_that_sets_an_unread_log_aside_lists_that(start: Start, tmp_path: Path, command: str):
+    restore_older_backup(start, tmp_path)
     (server := start(save="3600 1")).client().run(command)
     server.wait_for_child()
     assert "unread_log" in server.client().run("INFO problems").decode()
 
 
-def test_a_folder_of_open_loads_the_log_that_continues_a_snapshot_without_a_log(start: Start, tmp_path: Path):
-    (tmp_path / PRIVATE_FOLDER).mkdir()
+def test_a_log_that_continues_a_snapshot_of_a_server_without_a_log_is_loaded(start: Start):
     run(start, "a", True)
     run(start, "b", False, **LOG)
     assert keys(start(save="3600 1")) == [b"a", b"b"]
+
+
+def test_a_snapshot_of_redis_is_kept_when_its_log_is_loaded(start: Start, tmp_path: Path):
+    (tmp_path / "appendonly.aof").write_bytes(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n")
+    (tmp_path / "dump.rdb").write_bytes(OF_REDIS)
+    server = start(**LOG)
+    assert keys(server) == [b"a"]
+    assert server.said("dump.rdb is not loaded, since the append only file is")
+    assert server.client().run("SAVE") == server.client().run("SAVE") == b"+OK\r\n"
+    assert [(tmp_path / name).read_bytes() for name in kept(tmp_path)] == [OF_REDIS]
 
 
 def test_preloaded_data_is_saved_although_nothing_was_written(start: Start, tmp_path: Path):
@@ -161,19 +277,6 @@ def test_log_files_without_a_manifest_are_kept_when_a_new_log_begins(start: Star
     server.client().run("CONFIG SET appendonly yes")
     server.wait_for_child()
     assert kept(tmp_path) == ["appendonlydir.unread-1"]
-
-
-def test_a_snapshot_of_another_server_is_kept_when_the_log_is_loaded(start: Start, tmp_path: Path):
-    run(start, "a", False, **LOG)
-    foreign = b"REDIS0003\xfe\0\0\x01b\x011\xff"
-    (tmp_path / "dump.rdb").write_bytes(foreign)
-    server = start(**LOG)
-    assert keys(server) == [b"a"]
-    assert server.said("dump.rdb is not loaded, since the append only file is")
-    assert server.client().run("SAVE") == b"+OK\r\n"
-    assert server.client().run("SAVE") == b"+OK\r\n"
-    assert kept(tmp_path) == ["dump.rdb.unread-1"]
-    assert (tmp_path / "dump.rdb.unread-1").read_bytes() == foreign
 
 
 @pytest.mark.medium_after_first
@@ -244,7 +347,7 @@ def test_a_crash_while_the_log_is_turned_on_falls_back_to_the_snapshot(start, se
     ("given", "expected"),
     [
         ({}, b"20 9000000 60 yes"),
-        ({"databases": "16", "hot-memory": "0", "aof-history-seconds": "0"}, b"16 0 0 no"),
+        ({"databases": "16", "hot-memory": "0", "aof-history-seconds": "0"}, b"16 0 0 yes"),
         ({"appendonly": "no"}, b"20 0 60 no"),
     ],
 )

@@ -23,6 +23,7 @@ from miniredis.data_folder.served_names import FileNames, NameRecord, left_behin
 from miniredis.embedded.channel import Launch
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import parse_manifest
+from miniredis.persistence.snapshot_note import SnapshotNote
 
 #: The files of a log whose names change with its prefix.  The others keep their names, since the manifest lists them.
 PREFIXED: Final = (names.MANIFEST, names.SPARE, names.SNAPSHOT_NOTE, names.USES)
@@ -87,6 +88,9 @@ class NameChange:
             take_file(disk, source, target, links=True)
         for parent in {os.path.dirname(target) for _, target in pairs}:
             disk.sync_folder(parent)
+        prefix = os.path.join(folder.path, new.log_folder, new.prefix)
+        if old.snapshot != new.snapshot and disk.exists(prefix + names.SNAPSHOT_NOTE):  # the note has the old name
+            SnapshotNote(disk, prefix).suspend()
 
     def _finish(self, present: FileNames) -> None:
         """Remove the other side of a change."""

@@ -55,8 +55,6 @@ SAVE_AGAIN_S: Final = 60
 class EmbeddedProcess(ServerProcess):
     """`report` is the descriptor on which the process that started this one waits."""
 
-    folder_lock_mode = LockMode.EXCLUSIVE
-
     def __init__(self, start: Start, reactor: Any, settings: Settings, launch: Launch, report: int) -> None:
         with suppress(OSError):
             if os.path.getsize(LOG_FILE) > MAX_LOG_BYTES:

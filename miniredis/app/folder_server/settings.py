@@ -70,6 +70,7 @@ class Settings:
         if self.secret and not _names_password(directives):
             directives["requirepass"] = [[self.secret]]
         self.config = _configuration(directives)
+        self.config.chosen -= {"appendonly"} - self.keywords.keys()  # the default must not choose between files
         self.config.assign("dir", os.fsencode(folder.path))
 
     def _present(self, launch: Launch) -> Directives:

@@ -48,8 +48,10 @@ from miniredis.persistence.checks.segment_repair import (
 )
 from miniredis.persistence.history.archive import Archive
 from miniredis.persistence.loading import MAGICS
+from miniredis.persistence.log_state import LogOnDisk, Rereader
 from miniredis.persistence.lost_manifest import LogFolder, Replacement, keep_spare
 from miniredis.persistence.remedies import IN_BASE
+from miniredis.persistence.snapshot_note import SnapshotNote
 from miniredis.resp.quoting import quote
 
 USAGE = (
@@ -65,7 +67,7 @@ removes or replaces is kept as FILE.unread-1. Without options it changes nothing
   --fix              cut a torn record or zero bytes from the end of the last file, accept that whole commands were
                      removed or added, replace a lost, damaged or older manifest, and drop the damaged keys of a segment
   --fix --force      also end the log before any other damage, write a damaged *.swap.aof anew, and accept a
-                     manifest that can only be guessed
+                     manifest that can only be guessed or that lacks later writes
   --renew-checksums  accept all files as they are, after you have edited them
   --truncate-to-timestamp <unix seconds>
                      bring the log back to a moment since its last rewrite, if it notes the time
@@ -218,7 +220,13 @@ class LogCheck:
         self._read_manifest()
         if self._options.until_s >= 0:
             self._go_back()
-            return
+        else:
+            self._check_files()
+        if self._options.repairs() and (path := self._manifest_path):
+            log = LogOnDisk(self._disk, Rereader(self._disk), path, None)
+            SnapshotNote(self._disk, _log_name(path)).accept_log(log)
+
+    def _check_files(self) -> None:
         for entry in self._manifest.files():
             if entry.name.endswith((SEGMENT_SUFFIX, SWAPS_SUFFIX)):
                 self._check_segment(entry)
@@ -248,7 +256,11 @@ class LogCheck:
             if (newer := folder.for_older(self._manifest)) is not None:
                 self._replace_manifest("it is older than the files beside it, and --fix lists these", newer)
             for later in folder.later_writes(self._manifest):
-                self._say(f"{later}: it has later writes, but the manifest does not list it, so they are not loaded")
+                self._say(f"{later}: it has later writes, but the manifest does not list it")
+                if not (options.fix and options.force):
+                    raise LogCheckError("Put the newer manifest back if you can. --fix --force goes on without them.")
+                self._disk.rename(later, kept := self._disk.free_name(later))
+                self._say(f"{later}: it is kept in {kept}")
 
     def _replace_manifest(self, problem: str, new: Replacement | None) -> None:
         path, options = self._manifest_path, self._options

@@ -152,7 +152,7 @@ def _snapshot_of(path: str) -> str:
     if (folder := folder_of(path)) is None:
         return path
     files = folder.files()
-    is_meant = os.path.isfile(files.snapshot) and not files.newer_names(chosen={"appendonly": []})
+    is_meant = os.path.isfile(files.snapshot) and not any("dbfilename" in each for each in files.rivals())
     found = [files.snapshot] if is_meant else files.snapshots()
     if len(found) != 1:
         raise ArgumentError(f"Name one of: {', '.join(found)}" if found else f"{path} has no RDB file")

@@ -209,11 +209,21 @@ def snapshot(run: Run) -> None:
 
 
 def unread_snapshot(run: Run) -> None:
-    run.start(records=False)
+    run.start(records=False, appendonly="no", dbfilename="first.rdb", enable_protected_configs="yes")
     (run.folder / "dump.rdb").write_bytes(b"of another server")
     run.promise_file("data/dump.rdb*", b"of another server")
     run.start()
+    run.call("CONFIG SET dbfilename dump.rdb")
     run.call("SAVE")
+
+
+def snapshot_beside_the_log(run: Run) -> None:
+    """No start may take the server's own snapshot for a backup, or find the log behind it."""
+    run.start(appendfsync="everysec")
+    for command in ("SAVE", "BGSAVE", "BGREWRITEAOF", "SAVE"):
+        run.write()
+        run.wait(command)
+    run.write()
 
 
 def snapshot_becomes_base(run: Run) -> None:
@@ -395,7 +405,7 @@ SCENARIOS = {
     each.__name__: each
     for each in (
         *(log, stop, rewrite, late_sync, late_manifest),
-        *(snapshot, unread_snapshot, snapshot_becomes_base, torn_log, kept_log),
+        *(snapshot, unread_snapshot, snapshot_beside_the_log, snapshot_becomes_base, torn_log, kept_log),
         *(checkpoint, merge, spill, hot_memory, pages, history, moved_history, next_generation, old_history),
         *(restoring, folder_backup, backup_command, edit, position),
     )
