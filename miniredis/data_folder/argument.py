@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 import re
-import socket
 import sys
 from contextlib import suppress
 from dataclasses import dataclass
@@ -26,8 +25,6 @@ _SERVER: Final = re.compile(
     r"([^/\\]*@)?(([\w.-]+|\[[\da-f:.]+\]):\d+|localhost|\d+(\.\d+){3}|\[[\da-f:.]+\])(/\d*)?", re.IGNORECASE
 )
 _HOST_NAME: Final = re.compile(r"([a-z\d-]+\.)+(com|net|org|io|cloud|internal|local|lan|svc)", re.IGNORECASE)
-#: A number such as `2026`, unless it is near the default port of a server or a sentinel.
-_NUMBER_OF_FOLDER: Final = re.compile(r"(?!2?63[78]\d\b)[\d/]+")
 
 
 class ArgumentError(ValueError):
@@ -54,25 +51,19 @@ class Argument:
     url: str = ""
     #: The absolute path of a folder.
     path: str = ""
-    #: Whether it may mean a server or a folder: a bare number, or a missing folder that is named like a host.
+    #: Whether it is a missing folder that is named like a host.
     is_ambiguous: bool = False
     #: The server that is known to run in a FOREIGN folder, and where it listens.
     user: str = ""
     address: str = "HOST:PORT"
 
-    def as_folder(self) -> Argument:
-        """The same argument as a new folder.  Release 0.8 made one of a number on which no server listens."""
-        return Argument(Kind.NOTHING, self.name, self.url, os.path.realpath(self.name))
-
     def warn_of_surprises(self) -> None:
-        """Say on standard error that a folder has only a shard, or has the name of a port on which a server listens."""
+        """Say on standard error that a folder has only a shard, or that a port is also the name of a folder."""
         if self.kind is Kind.SERVER:
-            return
-        if os.path.isfile(os.path.join(self.path, names.CLUSTER_NODES)):
+            if self.name.isdecimal() and os.path.isdir(self.name):
+                print(f"{self.name} is taken for a port. Write ./{self.name} for the folder.", file=sys.stderr)
+        elif os.path.isfile(os.path.join(self.path, names.CLUSTER_NODES)):
             print(f"{self.name} is the folder of a node of a cluster, and has only its own shard.", file=sys.stderr)
-        if re.fullmatch("[0-9]{1,5}", self.name):
-            with suppress(OSError, OverflowError), socket.create_connection(("127.0.0.1", int(self.name)), 1):
-                print(f"{self.name} is taken for the folder. Write :{self.name} for that port.", file=sys.stderr)
 
     def demand_folder(self, advice: str) -> None:
         """Raises `ArgumentError` for a server, with this advice, and where there is no database."""
@@ -85,8 +76,6 @@ class Argument:
         """Why there is no database, and what the user may have meant."""
         if self.is_ambiguous:
             return f"write {self.name}:6379 for a server, or ./{self.name} for a new folder"
-        if self.url:
-            return f"no server listens on port {self.name}, and there is no folder of that name"
         if os.path.isfile(self.path):
             return f"{self.name} is a file; name the folder that has it"
         if not os.path.isdir(self.path):
@@ -125,15 +114,23 @@ class Argument:
                 f"{self.name} is in use by {self.user}, whose latest writes may be in no file. "
                 f"Name that server instead: {self.address}"
             )
-        if other := files.newer_names(chosen=directives):
-            options = " ".join(f"--with {directive} {name}" for directive, name in other.items())
-            raise ArgumentError(f"{self.name} has its newest data under other names. Give shell or backup {options}")
+        self.demand_clear_names(directives)
+
+    def demand_clear_names(self, directives: Directives) -> None:
+        """Raises `ArgumentError` if the data may be in files with other names, and the directives name none."""
+        files = self.files(directives)
+        if directives.keys() & names.FILE_NAMES.keys() or not (rivals := files.rivals()):
+            return
+        own = [{"dbfilename": os.path.basename(files.snapshot)}] if files.would_load() and not files.is_log_on() else []
+        choices = [" ".join(f"--with {name} {value}" for name, value in each.items()) for each in own + rivals]
+        raise ArgumentError(
+            f"{self.name} has data under other names. Move away what you do not mean, or give shell or backup "
+            + ", or ".join(choices)
+        )
 
     def manifest(self) -> str:
         """The path of the manifest in a data folder or a log's folder; empty without one.  Raises `ArgumentError`."""
         files = self.files()
-        if os.path.isfile(files.manifest) and not files.newer_names(chosen={"dbfilename": []}):
-            return files.manifest
         found = files.manifests(is_log_folder=True) or files.manifests()
         if len(found) > 1:
             raise ArgumentError(f"there are several append-only files. Name one of: {', '.join(found)}")
@@ -141,12 +138,11 @@ class Argument:
 
 
 def argument_of(given: str, directives: Directives | None = None) -> Argument:
-    """Classify an argument; a folder that exists always wins.  Raises `ArgumentError` and `OSError`."""
+    """A bare number is a port.  Otherwise a folder that exists wins.  Raises `ArgumentError` and `OSError`."""
     if not given:
         raise ArgumentError("the name of the database is empty")
     if url := _url_of(given):
-        name = given.partition("?")[0].rpartition("@")[2]
-        return Argument(Kind.SERVER, name, url, is_ambiguous=_NUMBER_OF_FOLDER.fullmatch(given) is not None)
+        return Argument(Kind.SERVER, given.partition("?")[0].rpartition("@")[2], url)
     path = os.path.realpath(given if os.path.isdir(given) else os.path.expanduser(given))
     if not os.path.isdir(path):
         is_host = _HOST_NAME.fullmatch(given) is not None and not os.path.exists(path)
@@ -166,13 +162,13 @@ def argument_of(given: str, directives: Directives | None = None) -> Argument:
         return Argument(Kind.FOREIGN, given, path=path, user=user, address=server.address)
     if is_used:
         return Argument(Kind.FOREIGN, given, path=path, user="another server")
-    if folder.was_opened() and not files.rival_snapshot():  # else Redis has used it since
+    if folder.was_opened():
         return Argument(Kind.CLOSED, given, path=path)
     return Argument(Kind.FOREIGN if files.exist() else Kind.NOTHING, given, path=path)
 
 
 def _url_of(given: str) -> str:
-    if os.path.isdir(given):
+    if os.path.isdir(given) and not given.isdecimal():
         return ""
     if "://" in given:
         return given

@@ -1,16 +1,19 @@
-"""The data files that lie in a folder, for a program that does not have the configuration of their server."""
+"""The data files that lie in a folder, for a program that does not have the configuration of their server.
+
+Nothing here guesses which of several files is the newest.  The program names them, and its user chooses.
+"""
 
 from __future__ import annotations
 
 import os
 from contextlib import suppress
 from glob import escape, glob
-from os.path import getsize
 from typing import Final
 
 from miniredis import real_time
 from miniredis.data_folder import names
-from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder.folder import Directives
+from miniredis.data_folder.format_record import RECORD_LINE
 from miniredis.data_folder.log_lock import is_locked
 from miniredis.data_folder.served_names import FileNames
 from miniredis.data_folder.settings import AUX_BYTES, is_written_without_log
@@ -42,15 +45,14 @@ class DataFiles:
         if is_log_folder:
             return self._find("*" + names.MANIFEST)
         found = [path for path in self._find("*", "*" + names.MANIFEST) if path == self.manifest or _parts(path)]
-        return [path for path in found if names.UNREAD not in os.path.basename(os.path.dirname(path))]
+        return [path for path in found if not self._is_copy(os.path.basename(os.path.dirname(path)))]
+
+    def _is_copy(self, log_folder: str) -> bool:
+        """A name such as `appendonlydir.bak` is that of a copy."""
+        return log_folder.startswith(self._names.log_folder + ".") or names.UNREAD in log_folder
 
     def snapshots(self) -> list[str]:
         return [path for path in self._find("*") if _is_snapshot(path)]
-
-    def _newest_snapshot(self) -> str:
-        """Copies of the snapshot that a start would load do not count."""
-        others = [path for path in self.snapshots() if _head(path) != _head(self.snapshot)]
-        return max([self.snapshot, *others], key=lambda path: (_saved_s(path), _changed(path)))
 
     def _find(self, *pattern: str) -> list[str]:
         return sorted(filter(os.path.isfile, glob(os.path.join(escape(self._folder), *pattern))))
@@ -69,61 +71,26 @@ class DataFiles:
         """Whether that log has all the server's data.  One that is being turned on again lists only its old files."""
         return any(map(_is_current, filter(_is_written, self.manifests()))) or bool(has_writer(self.single_log))
 
-    def newer_names(self, chosen: Directives) -> dict[str, str]:
-        """The directives for files that are newer than all that a start would load, unless `chosen` rules them out."""
-        logs = [] if chosen.keys() & {"appendfilename", "appenddirname", "appendonly"} else self.manifests()
-        # A copy of the log has later file times too, but no later base.  A base of commands has no time.
-        own_base_s = _base_s(self.manifest)
-        copies = [path for path in logs if 0 < _base_s(path) < own_base_s or _is_continued(path, self.manifest)]
-        set_aside = os.path.dirname(self.manifest) + names.REPLACED
-        copies += [path for path in logs if path.startswith(set_aside) and self.would_load()]
-        logs = [path for path in logs if path not in copies or _is_written(path)]
-        # A server with a log writes a snapshot when it stops, so a snapshot counts only where there is no log.
-        newest_log = max(logs, key=_log_time, default=self.manifest)
-        own_log_time = max(_log_time(self.manifest), _changed(self.single_log))
-        is_superseded = _log_time(newest_log) < _saved_s(self.snapshot) and not _is_written(newest_log)
-        is_newer = newest_log != self.manifest and _log_time(newest_log) > own_log_time  # a server may be writing
-        if is_newer and (own_log_time or not is_superseded):
-            folder, name = os.path.split(newest_log.removesuffix(names.MANIFEST))
-            return {"appenddirname": os.path.basename(folder), "appendfilename": name}
-        newest = self.snapshot if "dbfilename" in chosen else self._newest_snapshot()
-        # Our snapshots say themselves if they continue the log.  Any other in a folder of `open` is a user's copy.
-        continues_log = _aux(newest, b"log-state")[:12].find(b"after ") > 0 and _saved_s(newest) >= int(own_log_time)
-        is_only_data = not own_log_time and not Folder(self._folder).was_opened()
-        if newest != self.snapshot and (is_only_data or (continues_log and _changed(newest) > own_log_time)):
-            return {"dbfilename": os.path.basename(newest)}
-        return {}
+    def rivals(self) -> list[dict[str, str]]:
+        """The directives for each log and snapshot under other names that may have newer data."""
+        logs = [path for path in self.manifests() if path != self.manifest]
+        snapshots = [path for path in self.snapshots() if path != self.snapshot]
+        if self.is_log_on():  # a running server has the newest data
+            logs, snapshots = list(filter(_is_written, logs)), []
+        elif self.has_recorded_log():  # its server would have said in a snapshot that it has left the log behind
+            snapshots = [path for path in snapshots if is_written_without_log(_head(path))]
+        log_names = [os.path.relpath(path, self._folder).removesuffix(names.MANIFEST).split(os.sep) for path in logs]
+        found = [{"appenddirname": folder, "appendfilename": prefix} for folder, prefix in log_names]
+        return found + [{"dbfilename": os.path.basename(path)} for path in snapshots]
 
-    def rival_snapshot(self) -> str:
-        """The path of a snapshot that may be newer than the log, although a start would not load it; else empty.
+    def has_recorded_log(self) -> bool:
+        """Whether miniredis has written the manifest.  A start then knows how the log and the snapshot relate."""
+        return RECORD_LINE in _head(self.manifest)
 
-        That is one which Redis has saved after the log's last write.  Ours say themselves how they relate to the log,
-        so they count only under another name.
-        """
-        written, path = max(_log_time(self.manifest), _changed(self.single_log)), self.snapshot
-        if not os.path.exists(path) and not Folder(self._folder).was_opened():
-            path = self._newest_snapshot()
-        if _aux(path, b"log-state"):
-            # A log that was turned on again has that snapshot as its base, or a later one.
-            is_in_log = _saved_s(path) < _base_s(self.manifest) or _head(path) in map(_head, _parts(self.manifest))
-            is_later = path != self.snapshot and is_written_without_log(_head(path)) and not is_in_log
-        else:
-            is_later = written < _changed(path) and int(written) <= _saved_s(path)
-        return path if written and is_later and not self.is_log_on() else ""
-
-    def other_snapshot(self) -> str:
-        """The path of a snapshot under another name that is newer than all that a start would load; else empty.
-
-        It may be that of a second server in the folder, or of the same one with another `dbfilename`.
-        """
-        path = self._newest_snapshot()
-        is_later = path != self.snapshot and _changed(path) > self.last_change_s() and os.path.exists(self.snapshot)
-        return path if is_later and not Folder(self._folder).was_opened() else ""
-
-    def is_snapshot_outdated(self) -> bool:
-        """Whether there is a snapshot of Redis, and a log that has all its data."""
-        is_of_redis = bool(_head(self.snapshot)) and not _aux(self.snapshot, b"log-state")
-        return is_of_redis and (_changed(self.snapshot) <= _log_time(self.manifest) or self.is_log_on())
+    def has_unrelated_files(self) -> bool:
+        """Whether there are a log and a snapshot of which nothing tells the newer, as Redis and Valkey leave them."""
+        is_ours = self.has_recorded_log() or b"\xfa\x09log-state" in _head(self.snapshot)
+        return self.has_log() and os.path.isfile(self.snapshot) and not is_ours
 
     def log(self) -> str:
         return self.manifest if os.path.exists(self.manifest) else self.single_log
@@ -151,15 +118,6 @@ def _parts(manifest: str) -> list[str]:
     return [path for suffix in (*names.BASES, names.INCREMENT) for path in glob(f"{prefix}.[0-9]*{suffix}")]
 
 
-def _is_continued(earlier: str, manifest: str) -> bool:
-    """Whether each file of the earlier log is the start of that of the other.  Only their first bytes are compared."""
-    own = {os.path.basename(path): path for path in _parts(manifest)}
-    with suppress(KeyError, FileNotFoundError):
-        pairs = [(path, own[os.path.basename(path)]) for path in _parts(earlier)]
-        return all(getsize(old) <= getsize(new) and _head(new).startswith(_head(old)) for old, new in pairs)
-    return False
-
-
 def _is_written(manifest: str) -> bool:
     increments = [path for path in _parts(manifest) if path.endswith(names.INCREMENT)]
     has_lock = is_locked(manifest.removesuffix(names.MANIFEST) + names.LOCK)
@@ -180,10 +138,6 @@ def _is_current(manifest: str) -> bool:
     return False
 
 
-def _base_s(manifest: str) -> int:
-    return max((_saved_s(path) for path in _parts(manifest) if path.endswith(names.RDB_BASE)), default=0)
-
-
 def _log_time(manifest: str) -> float:
     return max(map(_changed, _parts(manifest)), default=0)
 
@@ -194,8 +148,8 @@ def _changed(path: str) -> float:
     return 0
 
 
-def _head(snapshot: str) -> bytes:
-    with suppress(FileNotFoundError, IsADirectoryError), open(snapshot, "rb") as file:
+def _head(path: str) -> bytes:
+    with suppress(FileNotFoundError, IsADirectoryError), open(path, "rb") as file:
         return file.read(AUX_BYTES)
     return b""
 
@@ -203,12 +157,3 @@ def _head(snapshot: str) -> bytes:
 def _aux(snapshot: str, name: bytes) -> bytes:
     """The bytes of an RDB file from the value of this aux field on."""
     return _head(snapshot).partition(b"\xfa%c%b" % (len(name), name))[2]
-
-
-def _saved_s(snapshot: str) -> int:
-    """When the snapshot was begun; 0 if it does not say.  Unlike the time of the file, this survives a copy."""
-    value = _aux(snapshot, b"ctime")
-    if value.startswith(b"\xc2"):  # an integer of 32 bits
-        return int.from_bytes(value[1:5], "little")
-    digits = value[1 : 1 + value[0]] if value else b""
-    return int(digits) if digits.isdigit() else 0

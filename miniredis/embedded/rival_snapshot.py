@@ -1,7 +1,7 @@
-"""Settles what a program reads if Redis has saved a snapshot after the last write to the log beside it.
+"""Settles what a program reads in a folder that has both a snapshot and a log of Redis or Valkey.
 
-Redis does that at each regular stop, and both then have the same data.  But it may also have run without its log, or
-without its data.  Only its configuration would tell which file is meant, so the program compares them.
+After a regular stop both have the same data.  But the server may have been killed, or have run without its log.  Only
+its configuration would tell which file is meant, so the program compares them, and refuses if they differ.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ import sys
 from itertools import islice
 from typing import Any, Final
 
-from miniredis.data_folder.argument import Argument, ArgumentError
-from miniredis.data_folder.folder import Directives, Folder
+from miniredis.data_folder.argument import Argument, ArgumentError, Kind
+from miniredis.data_folder.folder import Directives
 from miniredis.embedded.database import open as open_database
 from miniredis.embedded.errors import OpenError
 
@@ -28,25 +28,31 @@ def reading_keywords(argument: Argument, directives: Directives, may_be_old: boo
     `may_be_old` accepts the last snapshot of a server that has later writes only in its memory.
     """
     argument.demand_current(directives, may_be_old)
-    files = argument.files(directives)
-    if "dbfilename" not in directives and (other := os.path.basename(files.other_snapshot())):
-        advice = f"If you mean it, give shell or backup --with dbfilename {other}"
-        print(f"{other} is newer, but is not read. {advice}", file=sys.stderr)
-    if "appendonly" in directives:
+    return directives | WITHOUT_SNAPSHOT if _may_take_log(argument, directives) else directives
+
+
+def writing_keywords(argument: Argument, directives: Directives) -> dict[str, Any]:
+    """The keywords with which a write opens the folder.  Raises as `reading_keywords`."""
+    if argument.kind is not Kind.FOREIGN:
         return directives
-    rival, log = files.rival_snapshot(), os.path.relpath(files.log(), argument.path).split(os.sep)[0]
-    snapshot = os.path.basename(rival or files.snapshot)
-    if not rival:
-        if not files.is_snapshot_outdated():
-            return directives
-        if not files.is_log_on() and not Folder(argument.path).was_opened():  # a copy may have changed the times
-            print(f"This is the data of {log}. Move that away if its server loads {snapshot}.", file=sys.stderr)
-    elif difference := _difference(argument.path, directives | {"dbfilename": [[snapshot]]}):
-        raise ArgumentError(
-            f"{argument.name} has other data in {snapshot} than in the older {log}: {difference}. "
-            "Move the one away that its server does not load"
+    argument.demand_clear_names(directives)
+    return directives | {"appendonly": [["yes"]]} if _may_take_log(argument, directives) else directives
+
+
+def _may_take_log(argument: Argument, directives: Directives) -> bool:
+    """Whether a start could not choose, but the log is right.  Raises `ArgumentError` if that is open."""
+    files = argument.files(directives)
+    if "appendonly" in directives or not files.has_unrelated_files():
+        return False
+    if not files.is_log_on() and (difference := _difference(argument.path, directives)):
+        snapshot, log = (
+            os.path.relpath(each, argument.path).split(os.sep)[0] for each in (files.snapshot, files.log())
         )
-    return directives | WITHOUT_SNAPSHOT
+        raise ArgumentError(
+            f"{argument.name} has other data in {snapshot} than in {log}: {difference}. Move the one away that its "
+            "server does not load, or give shell or backup --with appendonly yes or no"
+        )
+    return True
 
 
 def _difference(path: str, directives: Directives) -> str:

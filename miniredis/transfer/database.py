@@ -21,7 +21,7 @@ from redis.crc import key_slot
 
 from miniredis.data_folder.argument import Kind, argument_of
 from miniredis.embedded.database import open as open_database
-from miniredis.embedded.rival_snapshot import reading_keywords
+from miniredis.embedded.rival_snapshot import reading_keywords, writing_keywords
 from miniredis.private_names import socket_of
 from miniredis.remote.blocking import BlockingClient, ServerClosed
 from miniredis.remote.redirections import Route, SlotMap, slot_map
@@ -226,7 +226,7 @@ def connect(database: str, only_reads: bool = False) -> Iterator[Database]:
             url = stack.enter_context(open_database(database, readonly=True, **reading_keywords(argument, {}))).url
         else:
             argument.demand_unused()
-            url = stack.enter_context(open_database(database)).url
+            url = stack.enter_context(open_database(database, **writing_keywords(argument, {}))).url
         try:
             pool = redis.ConnectionPool.from_url(url, **settings)
             pool.connection_kwargs.update({"protocol": 2} if "protocol" in settings else {})

@@ -6,7 +6,6 @@ import shutil
 import subprocess
 import sys
 from contextlib import ExitStack
-from itertools import count
 from pathlib import Path
 
 import pytest
@@ -19,10 +18,10 @@ from miniredis import operating_system
 from miniredis.app.main import main
 from miniredis.app.programs import console
 from miniredis.app.shell.first_write import FirstWriteConnection
-from miniredis.data_folder import found_data
 from miniredis.data_folder.argument import argument_of
 from miniredis.embedded.control import ask_for_backup
 from miniredis.persistence import aof_files
+from persistence.harness import follow_remedy
 
 from oracle.servers import free_port, limited, until
 
@@ -71,7 +70,7 @@ def start(tmp_path):
         port = free_port()
         (tmp_path / "data").mkdir(exist_ok=True)
         place = ["--port", str(port), "--bind", "127.0.0.1", "--dir", str(tmp_path / "data")]
-        words = [*command, *place, "--repl-diskless-sync-delay", "0"]
+        words = [*command, *place, "--repl-diskless-sync-delay", "0", "--appendonly", "no"]
         process = subprocess.Popen(**limited([*words, *options]), env=ENVIRONMENT, stdout=subprocess.DEVNULL)
         stack.callback(process.wait)
         stack.callback(process.kill)
@@ -186,7 +185,7 @@ def test_the_folder_of_a_running_server(run, start, tmp_path, caplog, name, has_
 @pytest.mark.parametrize("has_log", [True, False], ids=["log", "snapshot"])
 @pytest.mark.parametrize("name", SERVERS)
 def test_the_folder_of_a_stopped_server(run, start, tmp_path, name, has_log):
-    process, _, client = start(name, *LOG * has_log, "--save", "" if has_log else "1000 1")
+    process, _, client = start(name, *LOG * has_log, "--save", "" if has_log and name == "miniredis" else "1000 1")
     fill(client)
     stop(process)
     before = contents(folder := tmp_path / "data")
@@ -215,29 +214,36 @@ def test_files_with_other_names(run, start, tmp_path, name, options, is_running)
     before = contents(folder := tmp_path / "data")
     results = look(run, folder)
     assert all_say(results, "--with ")
-    advice = results["backup"][results["backup"].index("--with") :].split()
+    advice = results["backup"].rpartition(", or ")[2].removeprefix("give shell or backup").split()
     assert set(look(run, folder, *advice).values()) == {KEYS}
     assert "check-rdb" in check(run, folder)
     assert contents(folder) == before
 
 
-@pytest.mark.parametrize("was_adopted", [False, True])
-def test_no_program_chooses_between_a_log_and_a_newer_snapshot(run, start, tmp_path, caplog, was_adopted):
+@pytest.mark.parametrize("is_killed", [False, True], ids=["newer snapshot", "newer log"])
+def test_no_program_chooses_between_the_log_and_the_snapshot_of_redis(run, start, tmp_path, caplog, is_killed):
     folder = tmp_path / "data"
-    if was_adopted:
-        run("shell", folder, "hset", "shop:0", "name", 0)
-    process, _, client = start("redis8", *LOG * (not was_adopted))
-    client.config_set("appendonly", "no")
+    process, _, client = start("redis8", *LOG)
+    client.config_set("appendonly", "yes" if is_killed else "no")
     fill(client)
-    stop(process)
+    (process.kill(), process.wait()) if is_killed else stop(process)
     before = contents(folder)
     assert all_say(look(run, folder), "Move the one away")
     assert run("shell", folder, "set", "a", 1)[0] == run("import", "../new.csv", folder)[0] - 1 == 1
     assert (contents(folder), caplog.messages) == (before, [])
-    os.utime(next((folder / "appendonlydir").glob("*.incr.aof")), (0, 1))  # the snapshot is of a later second
-    for path in (folder / "appendonlydir").glob("*.base.*"):
-        os.utime(path, (0, 1))
-    (folder / "appendonlydir").rename(folder / "appendonlydir.old")
+    assert set(look(run, folder, "--with", "appendonly", "yes" if is_killed else "no").values()) == {KEYS}
+    shutil.rmtree("../backups")
+    (moved := folder / ("dump.rdb" if is_killed else "appendonlydir")).rename(f"{moved}.old")
+    assert set(look(run, folder).values()) == {KEYS}
+
+
+def test_no_program_ignores_a_snapshot_that_redis_has_saved_in_a_folder_of_ours(run, start, tmp_path):
+    run("shell", folder := tmp_path / "data", "hset", "shop:0", "name", 0)
+    process, _, client = start("redis8")
+    fill(client)
+    stop(process)
+    assert all_say(results := look(run, folder), "may be a restored backup")
+    follow_remedy(results["export"], "load dump.rdb")
     assert set(look(run, folder).values()) == {KEYS}
 
 
@@ -281,7 +287,7 @@ def test_a_regular_stop_and_copies_of_its_files_raise_no_doubt(run, start, tmp_p
     stop(process)
     folder = tmp_path / "data"
     shutil.copytree(folder / "appendonlydir", folder / "appendonlydir.bak", copy_function=shutil.copy)
-    shutil.copy(folder / "dump.rdb", folder / "monday.rdb")
+    shutil.copy(folder / "dump.rdb", folder / "dump.rdb.monday")
     before = contents(folder)
     assert run("shell", folder, given="sort list\ngetex missing\npublish a b\n") == (0, "1\n2\n\n0\n", "")
     assert "name the folder above it" in run("backup", folder / "appendonlydir", "copy")[2]
@@ -303,14 +309,13 @@ def test_a_close_leaves_the_snapshot_of_a_redis_that_was_started_meanwhile(start
     assert (tmp_path / "data" / "dump.rdb").read_bytes() == saved
 
 
-@pytest.mark.parametrize(("options", "kept"), [([], "dump.rdb.unread-1"), (LOG, "appendonlydir.unread-1")])
-def test_a_close_says_where_the_data_of_a_redis_that_ran_meanwhile_is(start, tmp_path, caplog, options, kept):
+def test_a_close_says_where_the_log_of_a_redis_that_ran_meanwhile_is(start, tmp_path, caplog):
     with miniredis.open(tmp_path / "data") as db:
         db.client().set("ours", 1)
-        process, _, client = start("redis8", *options)
+        process, _, client = start("redis8", *LOG)
         fill(client)
         stop(process)
-    assert [kept in message for message in caplog.messages] == [True]
+    assert ["appendonlydir.unread-1" in message for message in caplog.messages] == [True]
     caplog.clear()
     miniredis.open(tmp_path / "data").close()
     assert not any("set aside" in message for message in caplog.messages)
@@ -372,8 +377,6 @@ def test_the_shell_keeps_the_history_of_a_server(run, start, tmp_path, command):
     [
         ["--dbfilename", "shop.rdb"],
         ["--dbfilename", "shop.db"],
-        [*LOG, "--appenddirname", "logs"],
-        [*LOG, "--appendfilename", "shop.aof"],
     ],
 )
 def test_a_folder_of_ours_that_a_server_has_used_with_other_names(run, start, tmp_path, options):
@@ -384,17 +387,24 @@ def test_a_folder_of_ours_that_a_server_has_used_with_other_names(run, start, tm
     stop(process)
     status, _, errors = run("backup", folder, "copy")
     assert (status, " ".join(options[-2:]).removeprefix("--") in errors) == (1, True)
-    assert run("backup", *errors.partition("shell or backup ")[2].split(), folder, "copy")[0] == 0
+    assert run("backup", *errors.rpartition(", or ")[2].split(), folder, "copy")[0] == 0
     assert keys_in("copy") == KEYS
 
 
-def test_a_folder_that_is_named_like_the_port_of_a_server(run, start):
-    _, port, _ = start("redis8")
-    with miniredis.open(str(port)) as db:
-        fill(db.client())
-    uses = [f"shell {port} dbsize", f"backup {port} b", f"export - {port} --prefix shop:", f"import ../new.csv {port}"]
-    outcomes = [run(*each.split()) for each in uses]
-    assert [(status, errors.count(f"Write :{port}")) for status, _, errors in outcomes] == [(0, 1)] * len(uses)
+def test_a_bare_number_is_a_port_also_beside_a_folder_of_that_name(run, start):
+    _, port, client = start("redis8")
+    fill(client)
+    miniredis.open(str(port)).close()
+    assert run("shell", port, "dbsize") == (
+        0,
+        f"{KEYS}\n",
+        f"{port} is taken for a port. Write ./{port} for the folder.\n",
+    )
+    assert run("shell", f"./{port}", "dbsize")[:2] == (0, "0\n")
+
+
+def test_a_write_to_a_port_without_a_server_makes_no_folder(run):
+    assert (run("shell", free_port(), "set", "a", 1)[0], os.listdir()) == (1, [])
 
 
 def test_an_import_into_memory_says_that_nothing_is_kept(run):
@@ -436,9 +446,9 @@ def test_nothing(run, tmp_path, kind):
     ],
 )
 def test_the_first_write_of_a_session_creates_the_database(run, given, output):
-    status, out, err = run("shell", "2026", given=given)
+    status, out, err = run("shell", "./2026", given=given)
     assert (status, out, err.splitlines()[-1]) == (0, output, f"Created the database {Path('2026').resolve()}")
-    assert run("shell", "-n", 2, "2026", "get", "a") == (0, "1\n", "")
+    assert run("shell", "-n", 2, "./2026", "get", "a") == (0, "1\n", "")
 
 
 def test_a_mistyped_write_creates_nothing(run):
@@ -480,7 +490,7 @@ def test_a_close_leaves_the_log_of_a_redis_that_started_later(start, tmp_path, e
     process, _, client = start("redis8", *LOG)
     fill(client)
     stop(process)
-    with miniredis.open(tmp_path / "data") as database:
+    with miniredis.open(tmp_path / "data", appendonly=True) as database:
         database.client().set("ours", 1)
         process, _, client = start("redis8", *LOG)
         for _ in range(early_writes):
@@ -566,11 +576,12 @@ def test_a_session_on_the_folder_of_a_stopped_server_says_when_its_copy_is_outda
 
 
 def test_a_look_at_a_folder_with_an_unread_log_names_no_temporary_folder(run, start, tmp_path, caplog):
-    for options, key in ((LOG, "logged"), ([], "saved")):
+    for options in (LOG, ["--save", ""]):  # the second server stores nothing by itself, so it does not load the log
         process, _, client = start("miniredis", *options)
-        client.save()
-        client.set(key, 1)
-        process.kill() if options else process.terminate()
+        client.set(options[0], 1)
+        if options is not LOG:
+            client.save()
+        process.kill()
         process.wait()
     errors = run("backup", tmp_path / "data", tmp_path / "backup")[2] + caplog.text
     assert "may lack writes of the log" in errors and "unread-1" not in errors
@@ -603,11 +614,14 @@ def test_a_leftover_log_does_not_pass_for_a_newer_snapshot_under_another_name(ru
     assert (status, "shop.rdb" in errors) == (1, True)
 
 
-def test_a_look_at_a_folder_that_has_lost_its_log_says_so(run, tmp_path, caplog):
+def test_no_backup_is_made_of_a_folder_that_has_lost_its_log(run, tmp_path):
     with miniredis.open(tmp_path / "data") as db:
         db.client().set("a", 1)
     shutil.rmtree(tmp_path / "data" / "appendonlydir")
-    assert "appendonlydir is gone" in run("backup", tmp_path / "data", tmp_path / "backup")[2] + caplog.text
+    status, _, errors = run("backup", tmp_path / "data", tmp_path / "backup")
+    assert (status, "is gone" in errors) == (1, True)
+    follow_remedy(errors)
+    assert run("backup", tmp_path / "data", tmp_path / "backup")[0] == 0
 
 
 def test_a_folder_that_has_given_up_its_log_has_lost_none(run, tmp_path, caplog):
@@ -620,31 +634,23 @@ def test_a_folder_that_has_given_up_its_log_has_lost_none(run, tmp_path, caplog)
     assert (status, "is gone" in errors + caplog.text) == (0, False)
 
 
-def test_a_log_that_was_turned_on_again_is_newer_than_its_snapshot_of_another_name(run, start, tmp_path):
+def test_with_its_name_a_snapshot_is_compared_with_a_log_that_was_turned_on_again(run, start, tmp_path):
     for value, options in enumerate([LOG, [], [*LOG, "--save", ""]]):
         process, _, client = start("miniredis", "--dbfilename", "shop.rdb", *options)
         client.set("a", value)
         stop(process)
-    assert run("shell", tmp_path / "data", "get", "a")[:2] == (0, "2\n")
+    assert run("shell", "--with", "dbfilename", "shop.rdb", tmp_path / "data", "get", "a")[:2] == (0, "2\n")
 
 
-def test_a_newer_snapshot_of_another_name_is_named_but_may_be_that_of_a_second_server(run, start, tmp_path):
+def test_no_program_chooses_between_two_snapshots(run, start, tmp_path):
     for value, options in enumerate([LOG, ["--dbfilename", "shop.rdb"]]):
         process, _, client = start("redis8", *options)
         client.set("a", value)
         stop(process)
     status, _, errors = run("backup", tmp_path / "data", tmp_path / "backup")
-    assert (status, "--with dbfilename shop.rdb" in errors) == (0, True)
+    assert (status, "--with dbfilename dump.rdb, or --with dbfilename shop.rdb" in errors) == (1, True)
     status, output, errors = run("shell", "--with", "dbfilename", "dump.rdb", tmp_path / "data", "get", "a")
     assert (status, output, "shop.rdb" in errors) == (0, "0\n", False)
-
-
-def test_a_log_that_is_being_written_is_not_newer_than_itself(tmp_path, monkeypatch):
-    with miniredis.open(tmp_path) as db:
-        db.client().set("a", 1)
-    moments = count(2**32)
-    monkeypatch.setattr(found_data, "_log_time", lambda manifest: next(moments))
-    assert argument_of(str(tmp_path)).files().newer_names(chosen={}) == {}
 
 
 def test_a_backup_goes_on_if_the_application_closes_at_its_end(run, tmp_path, monkeypatch):

@@ -20,7 +20,7 @@ from miniredis.app.shell.places import FolderPlace
 from miniredis.data_folder import names
 from miniredis.data_folder.argument import Argument, ArgumentError, Kind, argument_of
 from miniredis.data_folder.folder import Directives, Folder
-from miniredis.embedded.rival_snapshot import reading_keywords
+from miniredis.embedded.rival_snapshot import reading_keywords, writing_keywords
 from miniredis.resp.errors import ReplyError
 
 #: Commands that a read-only server accepts, but that would have no effect on a copy.
@@ -139,16 +139,14 @@ class FirstWriteConnection(Connection):
     def _go_to_folder(self) -> None:
         now = argument_of(self._argument.path, self._directives)
         replace(now, name=self._argument.name).demand_unused()
-        files = now.files(self._directives)
-        if self._problem and (files.rival_snapshot() or files.newer_names(chosen=self._directives)):
-            raise ArgumentError(self._problem)  # a write would choose between the two sets of data for good
+        directives = writing_keywords(now, self._directives)
         # A name with one dot, such as notes.local, may be a folder.
         if self._argument.is_ambiguous and self._argument.name.count(".") > 1:
             raise ArgumentError(self._argument.absence())
         news, earlier = now.news_of_write(self._directives), list(self._earlier)
         has_missed = self._is_opened_meanwhile() and any(words and words[0].lower() == b"watch" for words in earlier)
         self.leave()
-        self.place = FolderPlace(now.path, self._directives, readonly=False)
+        self.place = FolderPlace(now.path, directives, readonly=False)
         self.is_on_copy = False
         _tell(news)
         self.begin_again(*self._start)

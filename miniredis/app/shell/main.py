@@ -109,12 +109,10 @@ def _connection(options: argparse.Namespace) -> Connection:
     argument, database = argument_of(options.path, directives), options.database or 0
     argument.warn_of_surprises()
     if argument.kind is Kind.SERVER:
-        place, is_for_folder = ServerPlace(argument.url), options.readonly or bool(directives)
-        if not argument.is_ambiguous or place.listens():
-            if is_for_folder:
-                raise ValueError("--readonly and --with are for folders; a server decides by the user what is allowed")
-            return Connection(place, place.database if options.database is None else database, options.protocol)
-        argument = argument.as_folder()
+        if options.readonly or directives:
+            raise ValueError("--readonly and --with are for folders; a server decides by the user what is allowed")
+        place = ServerPlace(argument.url)
+        return Connection(place, place.database if options.database is None else database, options.protocol)
     if options.path == MEMORY and argument.kind is Kind.NOTHING:
         return Connection(FolderPlace(MEMORY, directives, options.readonly), database, options.protocol)
     if options.readonly:

@@ -82,12 +82,6 @@ class ServerPlace(Place):
         connected.settimeout(None)
         return connected
 
-    def listens(self) -> bool:
-        with suppress(OSError):
-            self.connect().close()
-            return True
-        return False
-
     def login(self) -> list[bytes]:
         user, password = self._settings.get("username"), self._settings.get("password")
         words = [user, password or ""] if user else [password] if password else []
