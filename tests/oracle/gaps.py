@@ -264,9 +264,14 @@ DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     "``cluster-secret`` satisfies it, too.": "cluster-bus-port-protected-mode",
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
     "It limits the memory of data, indexes, scripts and clients as the server counts it.": "maxmemory",
-    "With ``yes`` the server loads the newer of RDB file and append-only file, and it never overwrites data that it"
-    " has not loaded (``docs/guarantees.rst``).  Redis loads the append-only file with ``yes`` and the RDB file with"
-    " ``no``, and later overwrites the other one.": "appendonly",
+    "With either value the server loads the newer of its RDB file and its append-only file, and it never overwrites data"
+    " that it has not loaded (``docs/guarantees.rst``).  It refuses to start if another RDB file was put beside its"
+    " append-only file.  Redis loads the append-only file with ``yes`` and the RDB file with ``no``, and later"
+    " overwrites the other one; move that other one away for the same result.": "appendonly",
+    "It does not cover an append-only file that is shorter than at the last stop or snapshot; the start is refused."
+    "  With ``aof-checksum no`` it goes on, as in Redis.": "aof-load-truncated",
+    "A server that stores data locks this folder, and a second one refuses to start, also with other names of files."
+    "  Redis takes no lock; give each server a folder of its own.": "dir",
     "With ``disabled`` a replica keeps its old data until it has loaded the new; Redis deletes the old data first.": "repl-diskless-load",
 }
 
