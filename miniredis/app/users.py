@@ -24,6 +24,11 @@ from miniredis.dispatch.problems import ProblemKind, Problems
 
 INHERIT: Final = b"inherit-passwords"
 FILE_IGNORED: Final = ProblemKind("password_file_ignored", "Give the user default the rule password-file=PATH there.")
+PASSWORD_IGNORED: Final = ProblemKind(
+    "requirepass_ignored",
+    "To use that password, put it into the line of the user default, or delete that line. Otherwise remove "
+    "requirepass. Then restart.",
+)
 
 
 def load_users(acl: AccessControl, config: Config) -> None:
@@ -42,23 +47,24 @@ def load_users(acl: AccessControl, config: Config) -> None:
 
 
 def check_default_password(acl: AccessControl, config: Config, problems: Problems) -> None:
-    """Find out whether the default user has the password of `requirepass-file`.
+    """Find out whether the default user has the password of `requirepass` or `requirepass-file`.
 
-    Raises `ConfigError` if that user needs none.  Another password is a problem only, since CONFIG REWRITE may have
-    stored it.
+    Another password is a problem only: it lets no stranger in, and CONFIG REWRITE or ACL SAVE may have stored it.
     """
     user, password = acl.default, config.text("requirepass")
-    if "requirepass" not in config.passwords_from_files or not user.enabled:
+    if not password or not user.enabled:
         return
-    cause = "requirepass-file would have no effect, since the aclfile or a user line replaces the default user"
-    if user.no_password:
-        raise ConfigError("", 0, b"", f"{cause}. {FILE_IGNORED.remedy}".encode())
+    no_effect = "has no effect, since the aclfile or a user line replaces the default user"
+    if "requirepass" not in config.passwords_from_files:
+        if not user.accepts(password):
+            problems.enter(PASSWORD_IGNORED, "", f"requirepass {no_effect}")
+        return
     acl.note_password_file(DEFAULT, password, config.text("requirepass-file"))
     if acl.has_withdrawn_password(user):
         cause = "requirepass-file has a password that a command has withdrawn"
         problems.enter(FILE_IGNORED, "", cause, "Put the present password into that file, and restart.")
     elif not user.accepts(password):
-        problems.enter(FILE_IGNORED, "", cause.replace("would have", "has"))
+        problems.enter(FILE_IGNORED, "", f"requirepass-file {no_effect}")
 
 
 def user_lines(config: Config) -> list[list[bytes]]:

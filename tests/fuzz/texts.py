@@ -113,7 +113,8 @@ class Rules:
         while len(self._spare) <= number:
             self._spare.append(MemoryServer())
         access = self._spare[number].engine.acl
-        access.load_text(b"")
+        access.set_user(b"default", [b"on", b"nopass"])  # no file may open that user
+        access.load_text(b"user default " + access.default_by_requirepass().describe())
         return access
 
     def __call__(self, data: bytes) -> None:

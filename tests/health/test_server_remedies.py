@@ -130,6 +130,18 @@ async def test_another_program_has_an_optional_address(site):
 
 
 @ends_healthy
+async def test_a_user_line_replaces_requirepass(site):
+    server = site.add(requirepass=PRIVATE)
+    server.lines = ["user default on >other ~* +@all"]
+    await server.boot()
+    await lists(server, "requirepass_ignored", "delete that line")
+    server.kill()
+    server.lines = []
+    await server.boot()
+    await server.connect("AUTH private")
+
+
+@ends_healthy
 async def test_a_user_line_replaces_the_password_of_a_file(site):
     server = site.add(requirepass_file="word")
     (server.folder / "word").write_text(PRIVATE)

@@ -3,6 +3,9 @@
 Sessions of unrestricted users do not have GATE_ACL set, so their commands are not checked.  A change of a user takes
 effect at once: the gates of its clients are updated, and clients are disconnected if their subscriptions are no longer
 allowed or their user was deleted.
+
+No file opens the default user.  A file that does not name that user leaves it as it is, and a line that would let
+clients in without a password is refused while they need one.  Only a command can remove the last password.
 """
 
 from __future__ import annotations
@@ -62,6 +65,11 @@ NO_ACCESS: Final[dict[int, bytes]] = {
     DENIED_KEY: b"No permissions to access a key",
     DENIED_CHANNEL: b"No permissions to access a channel",
 }
+OPENS_DEFAULT: Final = (
+    b"The rule nopass would cancel the password of the user default. Delete that line, or replace nopass by a "
+    b"password. To let clients in without one, remove requirepass and requirepass-file from the configuration; on a "
+    b"running server, send ACL SETUSER default on nopass first"
+)
 
 
 class AclError(Exception):
@@ -109,6 +117,8 @@ class AccessControl(Rule):
         self.has_worker_url = False
         #: Whether any user has the rule use-reserve; None after a change of users.
         self._has_worker_user: bool | None = None
+        #: Called with the name of a user that has lost a password or the rule nopass, or was disabled or deleted.
+        self.on_revoked: list[Callable[[bytes], None]] = []
         #: The IDs of other nodes' sessions that needed no proof, since their user may do everything.
         self.unproven_nodes: set[int] = set()
         #: What `describe` gave when the users were last loaded or stored.
@@ -133,7 +143,7 @@ class AccessControl(Rule):
 
     def needs_authentication(self) -> bool:
         """Whether new clients must authenticate before they can run commands."""
-        return not (self.default.no_password and self.default.enabled)
+        return not self.default.is_open()
 
     def user_for(self, name: bytes) -> User | None:
         """The user with this name, or None."""
@@ -336,8 +346,22 @@ class AccessControl(Rule):
             self.users[name] = changed
         else:
             self._note_change(known)
-            known.take(changed)
-            self._act_on_clients(known)
+            self._change(known, changed)
+        if known is self.default and self.default.is_open():
+            # Otherwise CONFIG REWRITE would store both, and CONFIG SET would take the old password for no change.
+            self._config.assign("requirepass", b"")
+
+    def _change(self, user: User, changed: User) -> None:
+        """Give `user` the settings of `changed`, and apply them to its clients."""
+        is_revoked = not changed.keeps_logins_of(user)
+        user.take(changed)
+        self._act_on_clients(user)
+        if is_revoked:
+            self._revoke(user.name)
+
+    def _revoke(self, name: bytes) -> None:
+        for call in self.on_revoked:
+            call(name)
 
     def _note_change(self, user: User) -> None:
         if user.name in self._password_files:
@@ -380,14 +404,16 @@ class AccessControl(Rule):
         for session in list(self._clients.sessions.values()):
             if session.user is user:
                 self._disconnect(session)
+        self._revoke(name)
         return True
 
     def set_default_password(self, password: bytes) -> None:
         """Set the default user's password as `requirepass` does; an empty password means that none is needed."""
         self._note_change(self.default)
         self._is_unstored = None
-        apply_rules(self.default, [b"resetpass", b">" + password] if password else [b"nopass"], self.all_channels)
-        self._act_on_clients(self.default)
+        changed = self.default.copy()
+        apply_rules(changed, [b"resetpass", b">" + password] if password else [b"nopass"], self.all_channels)
+        self._change(self.default, changed)
 
     def _act_on_clients(self, user: User) -> None:
         """Update the gates of a changed user's clients; disconnect those whose subscriptions are no longer allowed."""
@@ -412,7 +438,7 @@ class AccessControl(Rule):
 
     def describe(self) -> list[bytes]:
         """One line for each role, then for each user, sorted by name."""
-        return self._describe_roles() + self._describe_users()
+        return self._describe_roles() + _describe_users(self.users)
 
     def note_stored(self) -> None:
         """A restart would give the present users."""
@@ -425,9 +451,6 @@ class AccessControl(Rule):
 
     def _describe_roles(self) -> list[bytes]:
         return [b"role " + name + b" " + self.roles[name].describe_selectors() for name in sorted(self.roles)]
-
-    def _describe_users(self) -> list[bytes]:
-        return [b"user " + name + b" " + self.users[name].describe() for name in sorted(self.users)]
 
     def file_lines(self) -> list[bytes]:
         """The lines for ACL SAVE."""
@@ -528,6 +551,7 @@ class AccessControl(Rule):
     def load_lines(self, lines: list[list[bytes]]) -> None:
         """Apply the `user` lines of a configuration file, each a name and its rules.  Raises `AclError`."""
         seen: set[bytes] = set()
+        was_closed = self.needs_authentication()
         self._has_worker_user = None
         for at, words in enumerate(lines):
             name = words[0]
@@ -549,9 +573,11 @@ class AccessControl(Rule):
                 raise AclError(
                     b"Error in declaration of user '" + name + b"'" + rule + b": " + problem.reason, at
                 ) from (problem)
+            if was_closed and self.default.is_open():
+                raise AclError(OPENS_DEFAULT, at)
 
     def load_text(self, text: bytes) -> None:
-        """Replace all users by those of an ACL file's text.  If it has errors, raise `AclError` with all of them."""
+        """Replace the users by those of an ACL file's text.  If it has errors, raise `AclError` with all of them."""
         loaded: dict[bytes, User] = {}
         errors: list[bytes] = []
         roles: dict[bytes, User] = {}
@@ -592,19 +618,28 @@ class AccessControl(Rule):
                     b"Error in applying operation '" + problem.rule + b"': " if problem.reason == UNKNOWN else b""
                 )
                 errors.append(place + b": " + operation + problem.reason + b". ")
+                continue
+            if name == DEFAULT and user.is_open() and self.needs_authentication():
+                errors.append(place + b": " + OPENS_DEFAULT + b". ")
         if errors:
             raise AclError(
                 b"".join(errors)
                 + b"WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
             )
+        # A restart would give the default user of the file, or else that of requirepass.
+        at_restart = {DEFAULT: self.default_by_requirepass(), **loaded}
+        if DEFAULT not in loaded:
+            kept = loaded[DEFAULT] = self.default.copy()
+            kept.roles = [roles[role.name] for role in kept.roles if role.name in roles]
+            if DEFAULT in self._password_files:
+                files[DEFAULT] = self._password_files[DEFAULT]
         self.roles = roles
         self._replace_users(loaded)
         self._password_files = files
-        self.note_stored()
+        self._stored, self._is_unstored = self._describe_roles() + _describe_users(at_restart), None
 
     def _replace_users(self, loaded: dict[bytes, User]) -> None:
         """Replace all users.  Clients keep their user by name; clients of deleted users are disconnected."""
-        loaded.setdefault(DEFAULT, self._new_default())
         self._has_worker_user = None
         for name in list(self.users):
             if name not in loaded:
@@ -614,5 +649,8 @@ class AccessControl(Rule):
             if known is None:
                 self.users[name] = user
             else:
-                known.take(user)
-                self._act_on_clients(known)
+                self._change(known, user)
+
+
+def _describe_users(users: dict[bytes, User]) -> list[bytes]:
+    return [b"user " + name + b" " + users[name].describe() for name in sorted(users)]

@@ -385,9 +385,18 @@ class User:
             selector.all_channels or selector.allows_channel(channel, is_pattern) for selector in self.all_selectors()
         )
 
+    def is_open(self) -> bool:
+        """Whether everybody can log in as this user."""
+        return self.no_password and self.enabled
+
+    def keeps_logins_of(self, earlier: User) -> bool:
+        """Whether the user is enabled, and still has each password of `earlier`, or still needs none."""
+        has_passwords = all(each in self.passwords for each in earlier.passwords)
+        return self.enabled and has_passwords and self.no_password == earlier.no_password
+
     def accepts(self, password: bytes) -> bool:
         """Whether the user is enabled and the password is right; the time does not depend on the password."""
-        if self.no_password and self.enabled:
+        if self.is_open():
             return True
         given = hash_password(password)
         found = False
