@@ -56,7 +56,7 @@ class SetFailed(Exception):
 class Config:
     """The values of all directives, at first the defaults.
 
-    With `sentinel`, the port, protected-mode and save have other defaults, and `sentinel` lines are accepted.
+    With `sentinel`, the port and save have other defaults, and `sentinel` lines are accepted.
     """
 
     def __init__(self, sentinel: bool = False) -> None:
@@ -65,7 +65,7 @@ class Config:
         self._named: dict[str, Directive] = dict(NAMED)
         self._defaults: dict[str, object] = {directive.name: directive.default for directive in self._directives}
         if sentinel:
-            self._defaults.update({"port": 26379, "protected-mode": False, "save": ()})
+            self._defaults.update({"port": 26379, "save": ()})
         self._values = dict(self._defaults)
         self._applies: dict[str, list[Apply]] = {}
         #: For each directive that collects lines, the lines that gave its value, for error messages.

@@ -50,7 +50,7 @@ def test_values_are_returned_by_type() -> None:
 def test_a_sentinel_has_its_own_defaults() -> None:
     config = config_of(b"sentinel monitor m 127.0.0.1 1 2\nsentinel auth-pass m x\n", sentinel=True)
     assert config.int("port") == 26379
-    assert not config.flag("protected-mode")
+    assert config.flag("protected-mode")
     assert config.save_points() == []
     assert config.is_default("port")
     assert len(config.lines("sentinel")) == 2

@@ -21,6 +21,7 @@ FENCED_S = 2.0
 #: With min-replicas-max-lag 2, what the cut-off primary can still acknowledge, seconds after the cut.
 LOSS_WINDOW_S = 2.5
 PORT, SENTINEL_PORT = 6379, 26379
+SENTINEL_PASSWORD = "sesame"
 
 
 class Hosted(ServerProcess):
@@ -37,7 +38,8 @@ class Hosted(ServerProcess):
 
     def ask(self, *words: str) -> str:
         """What redis-cli prints on that host; empty when nobody answers."""
-        return printed(self, *words, check=False)
+        login = ["--no-auth-warning", "-a", SENTINEL_PASSWORD] if self.port == SENTINEL_PORT else []
+        return printed(self, *login, *words, check=False)
 
 
 class Scene:
@@ -73,6 +75,7 @@ class Scene:
         host = self.networks.host(number)
         lines = f"port {SENTINEL_PORT}\\nbind {host}\\nsentinel monitor m {self.networks.host(1)} {PORT} 2\\n"
         lines += "sentinel down-after-milliseconds m 1000\\nsentinel failover-timeout m 10000\\n"
+        lines += f"requirepass {SENTINEL_PASSWORD}\\n"
         write = f"printf '{lines}' > {{dir}}/sentinel.conf; exec {program('miniredis-sentinel')} {{dir}}/sentinel.conf"
         self.processes.append(Hosted(self.networks, number, SENTINEL_PORT, ["sh", "-c", write]))
 
