@@ -299,6 +299,8 @@ class Config:
             for apply in self._applies.get(directive.name, []):
                 if not any(apply == known for _, known in applies):
                     applies.append((shown, apply))
+        # Last, since it cannot be undone: the old value does not tell which passwords the default user had.
+        applies.sort(key=lambda each: each[0] == b"requirepass")
         for at, (shown, apply) in enumerate(applies):
             try:
                 apply()
