@@ -137,6 +137,8 @@ def _is_demoted(instance: Instance) -> bool:
 
 def _link_remedy(instance: Instance, cause: str) -> str:
     name = (instance.primary or instance).name
+    if instance.kind == Role.SENTINEL and "protected mode" in cause:
+        return "Add requirepass to the configuration of each sentinel, with one password for all, and restart them."
     if remedy := remedy_for(cause):
         return remedy
     if "NOAUTH" in cause or "WRONGPASS" in cause or "NOPERM" in cause:

@@ -57,6 +57,17 @@ async def test_sentinels_have_different_passwords(site):
 
 
 @ends_healthy
+async def test_a_sentinel_in_protected_mode_refuses_the_other(site):
+    primary = await site.start()
+    first = await site.start_sentinel(primary)
+    first.engine.config.assign("protected-mode", b"yes")  # simulated machines start without it
+    second = await site.start_sentinel(primary)
+    await lists(second, "sentinel_link_failing", first.host, "protected mode", "requirepass", "each sentinel")
+    for sentinel in (first, second):
+        sentinel.engine.config.assign("requirepass", PRIVATE.encode())
+
+
+@ends_healthy
 async def test_the_user_of_the_sentinel_lacks_a_command_and_the_channel(site):
     primary, replica = await start_pair(site)
     await replica.run("ACL SETUSER default -slaveof")

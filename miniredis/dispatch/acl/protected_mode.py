@@ -1,6 +1,6 @@
 """Decides which connections are accepted.
 
-In protected mode, a server whose default user has no password accepts connections from this machine only.
+In protected mode, a server or sentinel whose default user has no password accepts connections from this machine only.
 """
 
 from __future__ import annotations
@@ -15,8 +15,19 @@ from miniredis.resp.encoder import encode_error
 TOO_MANY_CLIENTS: Final = b"ERR max number of clients reached"
 PROTECTED: Final = (
     b"DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the "
-    b"default user. In this mode connections are only accepted from the loopback interface. Set a password, bind "
-    b"to chosen addresses, or turn protected mode off with CONFIG SET protected-mode no from this machine."
+    b"default user. In this mode connections are only accepted from the loopback interface."
+)
+#: The ways in.  A server cannot tell reliably that it runs in a container, so it always names the way for Docker.
+INTO_SERVER: Final = (
+    b" Start the server with --requirepass PASSWORD, or send CONFIG SET requirepass PASSWORD from its own machine. "
+    b"For a container, its host is another machine too: docker run ... IMAGE --requirepass PASSWORD. "
+    b"If only trusted clients can reach the port, --protected-mode no lets them in without a password."
+)
+#: A sentinel has no CONFIG SET.
+INTO_SENTINEL: Final = (
+    b" Add the line 'requirepass PASSWORD' to the configuration file of each sentinel, with one password for all, and "
+    b"restart them. If only trusted clients can reach the port, the line 'protected-mode no' lets them in without a "
+    b"password."
 )
 CLIENTS_REFUSED: Final = ProblemKind(
     "maxclients_reached",
@@ -42,7 +53,9 @@ def refusal_by_count(engine: Engine) -> bytes:
 def refusal_by_address(engine: Engine, host: str) -> bytes:
     """As `refusal`, for a connection that is counted already."""
     is_protected = engine.config.flag("protected-mode") and not engine.acl.needs_authentication()
-    return _rejected(engine, PROTECTED) if is_protected and host and not is_loopback(host) else b""
+    if not is_protected or not host or is_loopback(host):
+        return b""
+    return _rejected(engine, PROTECTED + (INTO_SENTINEL if engine.config.sentinel else INTO_SERVER))
 
 
 def _rejected(engine: Engine, error: bytes) -> bytes:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.config.config import Config
 from miniredis.dispatch.acl.protected_commands import allows, is_loopback
 from miniredis.dispatch.acl.protected_mode import refusal
 from miniredis.testing.memory import MemoryServer
@@ -23,6 +24,19 @@ def test_without_a_password_other_machines_are_refused(host: str):
     assert engine.stats.counters.rejected_connections == 1
     engine.config.assign("protected-mode", b"no")
     assert refusal(engine, host) == b""
+
+
+def test_the_error_of_a_server_names_the_way_in_for_a_container(server):
+    assert b"docker run ... IMAGE --requirepass PASSWORD" in refusal(server.engine, "10.0.0.1")
+
+
+def test_a_sentinel_refuses_other_machines_and_names_its_own_way_in():
+    engine = MemoryServer(Config(sentinel=True)).engine
+    error = refusal(engine, "10.0.0.1")
+    assert b"'requirepass PASSWORD' to the configuration file" in error and b"CONFIG SET" not in error
+    assert refusal(engine, "127.0.0.1") == b""
+    engine.config.assign("requirepass", b"secret")
+    assert refusal(engine, "10.0.0.1") == b""
 
 
 def test_a_password_opens_the_server_to_other_machines(server):
