@@ -98,6 +98,7 @@ class Console:
         #: Whether its port has a secret.
         self.needs_link = False
         self.is_closed = False
+        engine.acl.on_revoked.append(self._end_logins_of)
 
     @property
     def cookie(self) -> bytes:
@@ -122,6 +123,8 @@ class Console:
 
     def close(self) -> None:
         """End all logins and close their WebSockets."""
+        if not self.is_closed:
+            self.engine.acl.on_revoked.remove(self._end_logins_of)
         self.is_closed = True
         self.logins.end_all()
         self.live.stop()
@@ -131,6 +134,11 @@ class Console:
     def login_of(self, request: Request) -> Login | None:
         cookie = request.getCookie(self.cookie)
         return self.logins.find(cookie.decode("latin-1")) if cookie else None
+
+    def _end_logins_of(self, user: bytes) -> None:
+        """They end after the running command, which may be that of a page."""
+        for login in self.logins.of_user(user):
+            self.reactor.callLater(0, self.logins.end, login)
 
     def has_no_password(self) -> bool:
         return not (self.needs_link or self.engine.acl.needs_authentication())
@@ -429,7 +437,13 @@ class CommandPage(ActionPage):
             lane.close()
             finish(request, answer_json(request, HTTPStatus.OK, {"reply": reply}))
 
-        request.notifyFinish().addErrback(lambda failure: lane.close())
+        def over(result: object) -> None:
+            lane.close()
+            if lane.close in login.on_end:
+                login.on_end.remove(lane.close)
+
+        login.on_end.append(lane.close)  # the command may block
+        request.notifyFinish().addBoth(over)
         # As an edit without checks, the command waits until its database is selected.
         running = Editor(lane, self.console.reactor).apply(Edit(db, None, [], [argv]))
         Deferred.fromCoroutine(running).addCallback(replied).addErrback(broken, request, self.console.engine)

@@ -150,6 +150,10 @@ class Conversation:
         self._heard = True
 
     def connectionLost(self, reason: Failure) -> None:
+        self._release()
+
+    def _release(self) -> None:
+        """Stop all work for the page, and close its lanes."""
         self._is_over = True
         self._queue.clear()
         if self._pings.running:
@@ -258,6 +262,7 @@ class Conversation:
         if place is None:
             return {"reply": {"error": "ERR the cluster has no such node"}}
         routed = await router.call(argv, db, place)
+        self.login.users.add(router.here.user_name())
         if routed.place.node is None:
             return {"reply": routed.reply}
         return {"reply": routed.reply, "node": str(self._nodes.endpoint(routed.place.node))}
@@ -346,6 +351,7 @@ class Conversation:
 
     def _logged_out(self) -> None:
         self._end(LOGGED_OUT)
+        self._release()  # a page can delay the end of its connection, and a blocked command would still run
 
     def _end(self, code: int) -> None:
         """Close the WebSocket from this side: nothing is sent afterwards, though more messages may arrive."""

@@ -195,6 +195,11 @@ class LocalClient(ConsoleClient):
             protocol.session.is_console = self._is_of_page
         return self._send(hello(self._user, self._password))
 
+    def user_name(self) -> bytes:
+        """The user of the open connection, which AUTH may have changed; else that of the next connection."""
+        session = None if self._protocol is None else self._protocol.session
+        return self._user.encode() if session is None else session.user_name
+
     def _prepare(self, db: int | None) -> object:
         refusals: list[object] = []
         if self._protocol is None:

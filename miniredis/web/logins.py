@@ -2,9 +2,11 @@
 
     logged out --AUTH succeeds--> logged in --logout, 12 hours without a request, or server stop--> logged out
 
+A login also ends when one of its users loses a password, gets its first one, or is disabled or deleted.
+
 A login is identified by a random cookie, which scripts cannot read and other sites cannot make a browser send.  Its
-password stays in memory, as in any client, because each connection of the page authenticates with it; so changes by ACL
-or to requirepass apply at once.  It is never written to disk.
+password stays in memory, as in any client, because each connection of the page authenticates with it.  It is never
+written to disk.
 """
 
 from __future__ import annotations
@@ -30,6 +32,8 @@ class Login:
         self.user = user
         #: None for the default user without a password.
         self.password = password
+        #: The users that its connections have had: AUTH at the command line adds one.
+        self.users = {user.encode()}
         self.cookie = secrets.token_urlsafe(32)
         self.token = secrets.token_urlsafe(32)
         self.seen_s = now_s
@@ -74,8 +78,11 @@ class Logins:
     def end(self, login: Login) -> None:
         self._by_cookie.pop(login.cookie, None)
         login.password = None
-        for call in list(login.on_end):
-            call()
+        while login.on_end:
+            login.on_end.pop(0)()
+
+    def of_user(self, name: bytes) -> list[Login]:
+        return [login for login in self._by_cookie.values() if name in login.users]
 
     def end_all(self) -> None:
         for login in list(self._by_cookie.values()):

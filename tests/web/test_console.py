@@ -119,6 +119,19 @@ def test_changing_the_password_ends_existing_logins(guarded, cookie):
     assert '<form method="post" action="/login">' in guarded.fetch("/", cookie=cookie).text
 
 
+def test_changing_the_password_ends_a_blocked_request(guarded: ConsoleUnderTest, cookie: str) -> None:
+    visit = Visit(guarded.root)
+    body = json.dumps({"argv": ["BLPOP", "jobs", "0"]}).encode()
+    visit.send("POST", "/api/command", body, cookie=cookie, x_token=guarded.token(cookie))
+    client = guarded.server.connect()
+    client.call(b"AUTH", b"secret")
+    client.call(b"CONFIG", b"SET", b"requirepass", b"other")
+    guarded.advance(0.1)
+    client.call(b"RPUSH", b"jobs", b"one")
+    assert client.call(b"EXISTS", b"jobs") == b":1\r\n"
+    assert b"closed this connection" in visit.received()
+
+
 def test_a_user_without_permission_for_info_gets_the_error(guarded: ConsoleUnderTest) -> None:
     cookie = guarded.cookie("secret")
     guarded.server.engine.commands.by_name[b"info"].run = Mock(side_effect=ReplyError(b"NOPERM no"))

@@ -165,12 +165,74 @@ def test_a_page_is_logged_out_if_its_password_is_no_longer_valid(console: Consol
     client = console.server.connect()
     client.call(b"AUTH", b"secret")
     client.call(b"CONFIG", b"SET", b"requirepass", b"other")
-    # Deleting a user closes its connections, too; the page notices it and logs out.
-    client.call(b"CLIENT", b"KILL", b"TYPE", b"normal", b"SKIPME", b"yes")
     console.advance(1)
     page.received()
     assert page.closed == LOGGED_OUT
     assert len(console.console.logins) == 0
+
+
+@pytest.mark.parametrize(
+    ("user", "change", "file"),
+    [
+        ("default", "CONFIG SET requirepass other", ""),
+        ("default", "ACL SETUSER default resetpass >other", ""),
+        ("default", "ACL LOAD", "user default on >other ~* +@all"),
+        ("ann", "ACL SETUSER ann >other <secret", ""),
+        ("ann", "ACL SETUSER ann nopass", ""),
+        ("ann", "ACL SETUSER ann off", ""),
+        ("ann", "ACL DELUSER ann", ""),
+        ("ann", "ACL LOAD", "user ann on >other ~* +@all"),
+        ("ann", "ACL LOAD", ""),
+    ],
+)
+def test_a_changed_password_ends_a_page_with_open_connections(
+    console: ConsoleUnderTest, user: str, change: str, file: str
+) -> None:
+    console.server.engine.acl.read_file = file.encode
+    client = console.server.connect()
+    client.call(b"AUTH", b"secret")
+    client.call(*b"ACL SETUSER ann on >secret ~* +@all".split())
+    cookie = console.cookie("secret", user)
+    page = console.open(cookie)
+    page.call("PING")
+    page.send({"id": 7, "lane": "line", "argv": ["BLPOP", "jobs", "0"]})
+    assert not client.call(*change.encode().split()).startswith(b"-")
+    console.server.clock.advance(0)
+    page.send({"id": 8, "lane": "page", "argv": ["SET", "k", "v"]})
+    page.received()
+    assert page.closed == LOGGED_OUT
+    assert console.fetch("/api/directives", cookie=cookie).code == 401
+    client.call(b"RPUSH", b"jobs", b"one")
+    assert client.call(b"EXISTS", b"jobs") == b":1\r\n" and client.call(b"EXISTS", b"k") == b":0\r\n"
+
+
+@pytest.mark.parametrize(
+    "change", ["ACL SETUSER default >second", "ACL SETUSER default -flushall", "ACL SETUSER ann off", "ACL LOAD"]
+)
+def test_a_page_stays_while_its_user_loses_no_password(console: ConsoleUnderTest, page: WebSocket, change: str) -> None:
+    console.server.engine.acl.read_file = lambda: b"user default on >secret ~* +@all"
+    page.call("ACL", "SETUSER", "ann", "on", ">secret")
+    page.call(*change.split())
+    console.advance(1)
+    assert page.call("PING") == {"ok": "PONG"}
+
+
+def test_the_first_password_ends_the_page_that_sets_it_after_the_reply() -> None:
+    console = ConsoleUnderTest()
+    page = console.open(console.cookie())
+    assert page.call("CONFIG", "SET", "requirepass", "secret") == {"ok": "OK"}
+    console.server.clock.advance(0)
+    page.received()
+    assert page.closed == LOGGED_OUT
+
+
+def test_a_changed_password_ends_a_page_that_gave_it_to_auth(console: ConsoleUnderTest, page: WebSocket) -> None:
+    page.call("ACL", "SETUSER", "ann", "on", ">hers", "+@all")
+    page.call("AUTH", "ann", "hers", lane="line")
+    page.call("ACL", "SETUSER", "ann", "resetpass")
+    console.server.clock.advance(0)
+    page.received()
+    assert page.closed == LOGGED_OUT
 
 
 def test_a_killed_connection_is_reopened(console: ConsoleUnderTest, page: WebSocket) -> None:

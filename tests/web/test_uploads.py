@@ -97,9 +97,8 @@ def test_the_import_needs_no_port_has_the_permissions_of_the_user_and_ends_with_
     assert "still being read" in page.upload(b"a")
     assert page.result(running)["keys"] == ["shop:1"]
     assert "NOPERM" in page.result(page.start(prefix="other:"))["error"]
-    client.call(*b"ACL SETUSER ann resetpass >another".split())
-    assert "WRONGPASS" in page.result(page.start(prefix="other:"))["error"]
     assert console.open(console.cookie()).call("KEYS", "*") == ["shop:1"]
     running = page.start()
-    console.console.logins.end_all()
+    client.call(*b"ACL SETUSER ann resetpass >another".split())
+    console.advance(0.1)
     assert "the login has ended" in page.result(running)["error"]
