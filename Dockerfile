@@ -19,7 +19,7 @@ RUN pip install --no-cache-dir /wheels/*.whl \
     && rm -rf /wheels \
     && groupadd --system --gid 999 miniredis \
     && useradd --system --uid 999 --gid miniredis --home-dir /data --no-create-home miniredis \
-    && install -d -o miniredis -g miniredis /data \
+    && install -d -m 0700 -o miniredis -g miniredis /data \
     && for name in redis-server redis-sentinel valkey-server valkey-sentinel; do \
         ln -s docker-entrypoint.sh "/usr/local/bin/$name"; \
     done
@@ -28,6 +28,7 @@ USER miniredis
 # Where the server keeps its files, unless it is told of another folder.
 WORKDIR /data
 VOLUME /data
+# Clients outside of the container need a password: docker run ... IMAGE --requirepass PASSWORD, or --requirepass-file.
 EXPOSE 6379
 # Answers while loading and while a password is needed, too: an error reply is a sign of life.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=5s \

@@ -16,7 +16,7 @@ services:
     build:
       context: ..
     pull_policy: build
-    command: ["--appendonly", "yes", "--requirepass-file", "/run/secrets/password"]
+    command: ["--requirepass-file", "/run/secrets/password"]
     ports:
       - 127.0.0.1:6379:6379
     volumes:

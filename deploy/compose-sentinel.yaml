@@ -1,5 +1,6 @@
-# A primary, two replicas and three sentinels: docker compose -f deploy/compose-sentinel.yaml up
-# From a container with redis-cli in its network: redis-cli -h sentinel-1 -p 26379 sentinel masters
+# A primary, two replicas and three sentinels, all with one password:
+#   REDIS_PASSWORD=... docker compose -f deploy/compose-sentinel.yaml up
+# From a container with redis-cli in its network: redis-cli -h sentinel-1 -p 26379 --askpass sentinel masters
 name: miniredis-sentinel
 
 x-server: &server
@@ -9,10 +10,13 @@ x-server: &server
   restart: unless-stopped
   networks:
     - redis
+  secrets:
+    - password
 
-x-replica: &replica
+x-data: &data
   <<: *server
   # The sentinels write a new role into this file. With --replicaof, a restart would undo a promotion.
+  # The primary needs masterauth too, since a failover makes it a replica.
   entrypoint:
     - sh
     - -ec
@@ -20,12 +24,18 @@ x-replica: &replica
       if [ ! -e /data/redis.conf ]; then
         cat > /data/redis.conf <<END
       dir /data
-      protected-mode no
-      replicaof primary 6379
+      requirepass-file /run/secrets/password
+      masterauth-file /run/secrets/password
+      replicaof $$FIRST_PRIMARY
       END
       fi
       exec miniredis-server /data/redis.conf
   command: []
+
+x-replica: &replica
+  <<: *data
+  environment:
+    FIRST_PRIMARY: primary 6379
 
 x-sentinel: &sentinel
   <<: *server
@@ -41,9 +51,10 @@ x-sentinel: &sentinel
         cat > /data/sentinel.conf <<END
       port 26379
       dir /data
-      protected-mode no
+      requirepass-file /run/secrets/password
       sentinel resolve-hostnames yes
       sentinel monitor mymaster primary 6379 2
+      sentinel auth-pass-file mymaster /run/secrets/password
       sentinel down-after-milliseconds mymaster 5000
       sentinel failover-timeout mymaster 60000
       END
@@ -57,7 +68,9 @@ x-sentinel: &sentinel
 
 services:
   primary:
-    <<: *server
+    <<: *data
+    environment:
+      FIRST_PRIMARY: no one
     build:
       context: ..
     pull_policy: build
@@ -99,3 +112,7 @@ volumes:
 
 networks:
   redis:
+
+secrets:
+  password:
+    environment: REDIS_PASSWORD

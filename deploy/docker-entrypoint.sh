@@ -19,23 +19,4 @@ esac
 if [ $# -gt 0 ] && [ -z "$1" ]; then
     shift
 fi
-
-# Clients come from other addresses than the container's own, and its network decides which: protected mode would refuse
-# them all. It is off unless the words or the file say otherwise.
-case "${1-}" in
--h | --help | -v | --version) ;;
--)
-    shift
-    set -- - --protected-mode no "$@"
-    ;;
-"" | -*) set -- --protected-mode no "$@" ;;
-*)
-    file=$1
-    shift
-    if ! grep -Eiqs '^[[:space:]]*(protected-mode|include)[[:space:]]' "$file"; then
-        set -- --protected-mode no "$@"
-    fi
-    set -- "$file" "$@"
-    ;;
-esac
 exec miniredis-server "$@"

@@ -34,15 +34,16 @@ container=$($buildah from --pull-never miniredis)
 port=$(PYTHONPATH=tests "$1" -c 'from oracle.servers import free_port; print(free_port())')
 ask() { redis-cli -p "$port" "$@"; }
 for start in 1 2; do
-    timeout 120 $buildah run "$container" docker-entrypoint.sh --bind 127.0.0.1 --port "$port" --appendonly yes &
+    timeout 120 $buildah run "$container" docker-entrypoint.sh --bind 127.0.0.1 --port "$port" &
     until [ "$(ask ping 2>&1)" = PONG ]; do
         kill -0 $!
         sleep 0.2
     done
     found="$(ask incr starts) $(ask info server | grep -c miniredis_build:compiled)"
+    found="$found $(ask config get protected-mode | tail -n 1)"
     ask shutdown
     wait $!
-    [ "$found" = "$start 1" ]
+    [ "$found" = "$start 1 yes" ]
 done
 [ "$($buildah run "$container" stat -c %U appendonlydir)" = miniredis ]
 echo "the image serves, and keeps its data"

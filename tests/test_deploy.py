@@ -18,6 +18,7 @@ import yaml
 from miniredis import __version__
 from miniredis.config.arguments import parse_arguments
 from miniredis.config.config import Config
+from miniredis.config.reader import read_lines
 from requirements import SETUP, supported_pythons
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -78,6 +79,7 @@ def test_services_run_with_restricted_permissions(path: Path) -> None:
     service = unit(path)["Service"]
     assert {name: service.get(name, [None])[0] for name in HARDENED} == HARDENED
     assert service["DynamicUser"] == ["yes"]
+    assert (service["StateDirectoryMode"], service["UMask"]) == (["0700"], ["0077"])
     assert service["SystemCallFilter"][0] == "@system-service"
 
 
@@ -167,28 +169,22 @@ def test_the_dockerfile_starts_an_installed_program() -> None:
     assert json.loads(steps["CMD"])[0] in console_scripts()
 
 
-OPEN = ["--protected-mode", "no"]
-
-
 @pytest.mark.parametrize(
     ("given", "started"),
     [
-        (["miniredis-server"], OPEN),
-        (["--appendonly", "yes"], [*OPEN, "--appendonly", "yes"]),
-        (["redis-server", "--save", ""], [*OPEN, "--save", ""]),
-        (["--protected-mode", "yes"], [*OPEN, "--protected-mode", "yes"]),
-        (["plain.conf", "--port", "7"], ["plain.conf", *OPEN, "--port", "7"]),
-        (["miniredis-server", "guarded.conf"], ["guarded.conf"]),
+        (["miniredis-server"], []),
+        (["--requirepass", "two words"], ["--requirepass", "two words"]),
+        (["redis-server", "--save", ""], ["--save", ""]),
+        (["plain.conf", "--port", "7"], ["plain.conf", "--port", "7"]),
+        (["miniredis-server", "plain.conf"], ["plain.conf"]),
         (["--version"], ["--version"]),
-        (["valkey-server", "", "--port", "7"], [*OPEN, "--port", "7"]),
-        (["-", "--port", "7"], ["-", *OPEN, "--port", "7"]),
+        (["valkey-server", "", "--port", "7"], ["--port", "7"]),
+        (["-", "--port", "7"], ["-", "--port", "7"]),
     ],
 )
 def test_arguments_of_the_image_are_passed_to_the_server(tmp_path: Path, given: list[str], started: list[str]) -> None:
-    (tmp_path / "plain.conf").write_text("port 1\n# protected-mode yes\n")
-    (tmp_path / "guarded.conf").write_text("port 1\n Protected-Mode yes\n")
     server = tmp_path / "miniredis-server"
-    server.write_text('#!/bin/sh\nprintf "%s\\n" "$@"\n')
+    server.write_text('#!/bin/sh\nfor word; do printf "%s\\n" "$word"; done\n')
     server.chmod(0o755)
     environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     command = ["sh", str(DEPLOY / "docker-entrypoint.sh"), *given]
@@ -247,6 +243,24 @@ def test_password_files_of_a_compose_file_are_secrets_of_their_services() -> Non
     for service in project["services"].values():
         paths = {line.words[0].decode() for line in parse_arguments(service["command"]).lines if "-file" in line.name}
         assert paths == {f"/run/secrets/{name}" for name in service["secrets"] if name in project["secrets"]} != set()
+
+
+@pytest.mark.parametrize("name", ["primary", "replica-1", "sentinel-1"])
+def test_each_service_of_the_sentinel_example_has_the_password(tmp_path: Path, name: str) -> None:
+    service = yaml.safe_load((DEPLOY / "compose-sentinel.yaml").read_text())["services"][name]
+    *shell, script = service["entrypoint"]
+    # Compose makes one dollar sign of two.  The file is printed instead of being served.
+    script = re.sub(r"exec \S+", "cat", script.replace("$$", "$").replace("/data", str(tmp_path)))
+    text = subprocess.check_output([*shell, script], env={**os.environ, **service.get("environment", {})})
+    config = Config(sentinel=name.startswith("sentinel"))
+    config.load(read_lines(text))
+    secret = b"/run/secrets/" + service["secrets"][0].encode()
+    assert config.flag("protected-mode") and config.text("requirepass-file") == secret
+    if config.sentinel:
+        assert [b"auth-pass-file", b"mymaster", secret] in config.lines("sentinel")
+    else:
+        assert config.text("masterauth-file") == secret
+        assert config.render("replicaof") == (b"" if name == "primary" else b"primary 6379")
 
 
 def test_compose_files_have_six_cluster_nodes_and_three_sentinels() -> None:

@@ -149,7 +149,7 @@ def test_the_image_s_program_serves_and_is_found_healthy(image: Path) -> None:
     try:
         server.wait_ready()
         client = server.connect()
-        assert client(b"CONFIG", b"GET", b"protected-mode").endswith(b"$2\r\nno\r\n")
+        assert client(b"CONFIG", b"GET", b"protected-mode").endswith(b"$3\r\nyes\r\n")
         client.close()
         assert subprocess.run(check, timeout=20).returncode == 0
         assert server.stop() == 0
