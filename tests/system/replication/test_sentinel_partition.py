@@ -34,12 +34,14 @@ class Hosted(ServerProcess):
         self.port = port
 
     def connect(self) -> SocketConnection:
-        return self.networks.connect(self.number, self.networks.host(self.number), self.port)
+        connection = self.networks.connect(self.number, self.networks.host(self.number), self.port)
+        if self.port == SENTINEL_PORT:
+            connection(b"AUTH", SENTINEL_PASSWORD.encode())
+        return connection
 
     def ask(self, *words: str) -> str:
         """What redis-cli prints on that host; empty when nobody answers."""
-        login = ["--no-auth-warning", "-a", SENTINEL_PASSWORD] if self.port == SENTINEL_PORT else []
-        return printed(self, *login, *words, check=False)
+        return printed(self, *words, check=False)
 
 
 class Scene:
