@@ -392,7 +392,7 @@ class User:
     def keeps_logins_of(self, earlier: User) -> bool:
         """Whether the user is enabled, and still has each password of `earlier`, or still needs none."""
         has_passwords = all(each in self.passwords for each in earlier.passwords)
-        return self.enabled and has_passwords and self.no_password == earlier.no_password
+        return self.enabled and has_passwords and self.no_password is earlier.no_password
 
     def accepts(self, password: bytes) -> bool:
         """Whether the user is enabled and the password is right; the time does not depend on the password."""
