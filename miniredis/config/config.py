@@ -56,7 +56,7 @@ class SetFailed(Exception):
 class Config:
     """The values of all directives, at first the defaults.
 
-    With `sentinel`, the port, protected-mode and persistence have other defaults, and `sentinel` lines are accepted.
+    With `sentinel`, the port and persistence have other defaults, and `sentinel` lines are accepted.
     """
 
     def __init__(self, sentinel: bool = False) -> None:
@@ -65,7 +65,7 @@ class Config:
         self._named: dict[str, Directive] = dict(NAMED)
         self._defaults: dict[str, object] = {directive.name: directive.default for directive in self._directives}
         if sentinel:
-            self._defaults.update({"port": 26379, "protected-mode": False, "save": (), "appendonly": False})
+            self._defaults.update({"port": 26379, "save": (), "appendonly": False})
         self._values = dict(self._defaults)
         self._applies: dict[str, list[Apply]] = {}
         #: For each directive that collects lines, the lines that gave its value, for error messages.
@@ -299,6 +299,8 @@ class Config:
             for apply in self._applies.get(directive.name, []):
                 if not any(apply == known for _, known in applies):
                     applies.append((shown, apply))
+        # Last, since it cannot be undone: the old value does not tell which passwords the default user had.
+        applies.sort(key=lambda each: each[0] == b"requirepass")
         for at, (shown, apply) in enumerate(applies):
             try:
                 apply()

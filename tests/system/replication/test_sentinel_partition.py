@@ -21,6 +21,7 @@ FENCED_S = 2.0
 #: With min-replicas-max-lag 2, what the cut-off primary can still acknowledge, seconds after the cut.
 LOSS_WINDOW_S = 2.5
 PORT, SENTINEL_PORT = 6379, 26379
+SENTINEL_PASSWORD = "sesame"
 
 
 class Hosted(ServerProcess):
@@ -33,7 +34,10 @@ class Hosted(ServerProcess):
         self.port = port
 
     def connect(self) -> SocketConnection:
-        return self.networks.connect(self.number, self.networks.host(self.number), self.port)
+        connection = self.networks.connect(self.number, self.networks.host(self.number), self.port)
+        if self.port == SENTINEL_PORT:
+            connection(b"AUTH", SENTINEL_PASSWORD.encode())
+        return connection
 
     def ask(self, *words: str) -> str:
         """What redis-cli prints on that host; empty when nobody answers."""
@@ -73,6 +77,7 @@ class Scene:
         host = self.networks.host(number)
         lines = f"port {SENTINEL_PORT}\\nbind {host}\\nsentinel monitor m {self.networks.host(1)} {PORT} 2\\n"
         lines += "sentinel down-after-milliseconds m 1000\\nsentinel failover-timeout m 10000\\n"
+        lines += f"requirepass {SENTINEL_PASSWORD}\\n"
         write = f"printf '{lines}' > {{dir}}/sentinel.conf; exec {program('miniredis-sentinel')} {{dir}}/sentinel.conf"
         self.processes.append(Hosted(self.networks, number, SENTINEL_PORT, ["sh", "-c", write]))
 
