@@ -98,11 +98,11 @@ def test_a_dependent_process_stops_at_the_end_of_its_pipe_where_the_kernel_canno
     operating_system.kill(process.pid)
 
 
-@pytest.mark.parametrize(("is_private", "mode"), [(False, 0o640), (True, 0o600)])
+@pytest.mark.parametrize(("is_private", "mode"), [(False, 0o644), (True, 0o600)])
 def test_a_written_file_is_synced_before_it_gets_its_name_and_its_folder_after(tmp_path, monkeypatch, is_private, mode):
     path, synced = tmp_path / "users.acl", []
     path.write_bytes(b"old")
-    path.chmod(0o640)
+    path.chmod(0o644)
     monkeypatch.setattr(
         "miniredis.operating_system.files.sync_file", lambda fd: synced.append((os.fstat(fd).st_ino, path.read_bytes()))
     )

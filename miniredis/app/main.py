@@ -135,7 +135,7 @@ def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None 
     if pidfile:
         pidfile = os.path.abspath(pidfile)
         try:
-            Disk().replace(pidfile, b"%d\n" % os.getpid(), is_lasting=False, is_shared=True)
+            Disk().replace(pidfile, b"%d\n" % os.getpid(), is_lasting=False, is_shared=True, is_public=True)
         except OSError as problem:
             process.server.log("warning", f"Failed to write PID file {pidfile}: {problem.strerror}")
     try:

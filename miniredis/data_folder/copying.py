@@ -41,10 +41,10 @@ def copy_in_steps(
 ) -> Iterator[None]:
     """Copy a file or an open descriptor, or its first `size` bytes.  This opens no file for longer than a step.
 
-    A lasting copy is synced in each step.  Any other is for its owner alone.
+    A lasting copy is synced in each step.
     """
     _remove(disk, target)  # an earlier attempt may have linked it to the source
-    disk.close(disk.open_new(target) if is_lasting else disk.open_private(target))
+    disk.close(disk.open_new(target))
     offset = 0
     while offset != size:
         wanted = STEP_BYTES if size < 0 else min(STEP_BYTES, size - offset)
@@ -90,7 +90,7 @@ def keep_line_ends(disk: Disk, log_folder: str) -> None:
 
 def pass_on_settings(disk: Disk, settings: Directives, other: str) -> None:
     if kept := inherited(settings):
-        disk.make_folder(Folder(other).private, 0o700)
+        disk.make_folder(Folder(other).private)
         disk.replace(Folder(other).file(SETTINGS_FILE), settings_text(kept).encode())
 
 

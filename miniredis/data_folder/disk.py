@@ -1,6 +1,9 @@
 """All file operations of a server in one class, so that tests can simulate errors.
 
 All methods raise OSError.  `replace` returns after both the file and its name have reached the disk.
+
+New files and folders are for their owner alone, whatever the umask is.  A file that replaces another one gets the mode
+and the group of that file, since its owner may have opened it to a program for backups.
 """
 
 from __future__ import annotations
@@ -14,6 +17,7 @@ from typing import Final
 from miniredis import operating_system
 from miniredis.data_folder import names
 from miniredis.data_folder.file_claim import FileClaim
+from miniredis.operating_system import PRIVATE_FILE, PRIVATE_FOLDER
 from miniredis.operating_system.other_processes import mark_own_writer
 
 #: Runs a function in a thread, then calls back in the server's thread with the OSError that it raised, or None.
@@ -23,6 +27,7 @@ PART_BYTES: Final = 1 << 16
 MAX_READ_BYTES: Final = 1 << 30
 #: The errors for a file that cannot be replaced but may be writable: it is a mount point, or its folder is read-only.
 NOT_REPLACEABLE: Final = (errno.EBUSY, errno.EXDEV, errno.EACCES, errno.EPERM, errno.EROFS)
+OPEN_TO_OTHERS: Final = "All users could read the password. Make this user the owner of the file, or run chmod o= on it"
 
 
 class Disk:
@@ -30,17 +35,17 @@ class Disk:
 
     def open_append(self, path: str) -> int:
         """Open a file for appending and return its descriptor; create the file if needed."""
-        descriptor = operating_system.open_file(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+        descriptor = operating_system.open_file(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, PRIVATE_FILE)
         mark_own_writer(descriptor)
         return descriptor
 
     def open_new(self, path: str) -> int:
         """Open an empty file for writing and return its descriptor."""
-        return operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
+        return operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, PRIVATE_FILE)
 
-    def open_private(self, path: str) -> int:
-        """As `open_new`, for the owner alone."""
-        return operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+    def open_public(self, path: str) -> int:
+        """As `open_new`, for a file that other users read, such as a pid file."""
+        return operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
 
     def open_read(self, path: str) -> int:
         return operating_system.open_file(path, os.O_RDONLY)
@@ -104,6 +109,10 @@ class Disk:
         status = os.fstat(descriptor)
         os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
 
+    def copy_rights(self, like: str, path: str) -> None:
+        """Let those read a file who may read `like`.  Its owner can still write it.  Raises nothing."""
+        operating_system.copy_rights(like, path, added_mode=PRIVATE_FILE)
+
     def unlink(self, path: str) -> None:
         operating_system.remove_file(path)
 
@@ -132,13 +141,13 @@ class Disk:
         """Raise OSError if this is not a directory that can be entered."""
         os.stat(os.path.join(path, "."))
 
-    def make_folder(self, path: str, mode: int = 0o755) -> None:
+    def make_folder(self, path: str) -> None:
         """Also makes its parents.  The name of each new one is on disk afterwards."""
         path = os.path.abspath(path)
         if not os.path.isdir(path):
             if not self.exists(parent := os.path.dirname(path)) and parent != path:
                 self.make_folder(parent)
-            os.makedirs(path, mode, exist_ok=True)
+            os.makedirs(path, PRIVATE_FOLDER, exist_ok=True)
             try:
                 with suppress(PermissionError):  # the parent cannot be read
                     self.sync_folder(parent)
@@ -199,15 +208,13 @@ class Disk:
 
     @contextmanager
     def synced_file(
-        self, path: str, like: str = "", is_lasting: bool = True, is_private: bool = False
+        self, path: str, like: str = "", is_lasting: bool = True, is_private: bool = False, is_public: bool = False
     ) -> Iterator[Callable[[bytes], None]]:
-        """Gives the function that writes a new file, with the mode of `like`.  In the end it is synced, or deleted."""
-        descriptor = self.open_private(path) if is_private else self.open_new(path)
+        """Gives the function that writes a new file, with the rights of `like`.  It is then synced, or deleted."""
+        descriptor = self.open_public(path) if is_public else self.open_new(path)
         try:
             try:
-                if like and not is_private:
-                    with suppress(OSError):  # that file is missing, or the file system has no modes
-                        operating_system.copy_permissions(like, descriptor)
+                operating_system.copy_rights(like, descriptor, is_private=is_private)
                 yield lambda data: self.write_all(descriptor, data)
                 if is_lasting:
                     self.sync(descriptor)
@@ -226,20 +233,22 @@ class Disk:
         is_lasting: bool = True,
         is_private: bool = False,
         is_shared: bool = False,
+        is_public: bool = False,
     ) -> None:
-        """Replace a file atomically; a lasting one survives a power cut.  It keeps its mode, unless it is private.
+        """Replace a file atomically; a lasting one survives a power cut.
 
+        `is_private`: the data has a new secret, so the file does not stay open to all users.
         `is_shared`: other processes may write it too, so each needs a temporary file of its own.
+        `is_public`: other users may read it, if it is new.
         """
         temporary = path + names.TEMPORARY + (f"-{os.getpid()}" if is_shared else "")
-        with self.synced_file(temporary, like or path, is_lasting, is_private) as write:
+        with self.synced_file(temporary, like or path, is_lasting, is_private, is_public) as write:
             for part in [data] if isinstance(data, bytes) else data:
                 write(part)
         try:
+            self.rename(temporary, path)
             if is_lasting:
-                self.put_in_place(temporary, path)
-            else:
-                self.rename(temporary, path)
+                self.sync_folder(os.path.dirname(path) or ".")
         except OSError:
             with suppress(OSError):
                 self.unlink(temporary)
@@ -249,7 +258,7 @@ class Disk:
         self, path: str, text: bytes, is_private: bool = False, is_shared: bool = False, claim: FileClaim | None = None
     ) -> None:
         """As `replace`, for a small file of lines that an operator may have mounted alone, such as sentinel.conf."""
-        with self.overwriting_if_refused(path, text, claim):
+        with self.overwriting_if_refused(path, text, claim, is_private):
             self.replace(path, text, is_private=is_private, is_shared=is_shared)
 
     def may_save(self, path: str) -> bool:
@@ -261,8 +270,10 @@ class Disk:
             return False
 
     @contextmanager
-    def overwriting_if_refused(self, path: str, text: bytes, claim: FileClaim | None = None) -> Iterator[None]:
-        """Write `text` in place if the block fails because the file cannot be replaced.  The file keeps its mode."""
+    def overwriting_if_refused(
+        self, path: str, text: bytes, claim: FileClaim | None = None, is_private: bool = False
+    ) -> Iterator[None]:
+        """Write `text` in place if the block fails because the file cannot be replaced."""
         try:
             yield
         except OSError as refusal:
@@ -270,14 +281,24 @@ class Disk:
                 raise
             if claim is not None:
                 claim.demand_alone()
+            try:
+                if is_private:
+                    operating_system.close_to_others(path)
+            except PermissionError as problem:
+                raise OSError(errno.EPERM, OPEN_TO_OTHERS, path) from problem
             operating_system.overwrite_text(path, text)
         else:
             if claim is not None:
                 claim.check()  # the lock moves to the new file
 
+    def rename_over(self, temporary: str, path: str) -> None:
+        """As `rename`, with the rights of the file that is replaced."""
+        operating_system.copy_rights(path, temporary)
+        self.rename(temporary, path)
+
     def put_in_place(self, temporary: str, path: str) -> None:
         """Give a synced file or directory its name, and wait until that is on disk."""
-        self.rename(temporary, path)
+        self.rename_over(temporary, path)
         self.sync_folder(os.path.dirname(path) or ".")
 
     def parts_of(self, path: str) -> Iterator[bytes]:

@@ -102,7 +102,7 @@ def open_port(folder: Folder) -> TcpPort | None:
             number = listening.getsockname()[1]
             with suppress(OSError):  # the disk is full, so this URL ends with the last close
                 text = json.dumps([folder.path, number, secret]).encode()
-                folder.disk.replace(folder.file(URL_FILE), text, is_lasting=False, is_private=True)
+                folder.disk.replace(folder.file(URL_FILE), text, is_lasting=False)
         return TcpPort(number, secret, Descriptor(listening.detach()), Descriptor(lock))
     except BaseException:
         os.close(lock)

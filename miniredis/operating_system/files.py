@@ -30,6 +30,9 @@ NO_FOLDER_SYNC: Final = (errno.EINVAL, errno.EBADF, errno.ENOTSUP, errno.EOPNOTS
 HAS_BACKSLASH_PATHS: Final = sys.platform == "win32"
 #: Whether a file that this process keeps open can be replaced.
 REPLACES_OPEN_FILES: Final = sys.platform != "win32"
+#: The modes of new files and folders with data or secrets.
+PRIVATE_FILE: Final = 0o600
+PRIVATE_FOLDER: Final = 0o700
 
 
 def open_file(path: str | os.PathLike[str], flags: int, mode: int = 0o644) -> int:
@@ -44,7 +47,7 @@ def open_temporary(path: str) -> int:
     flags = os.O_RDWR | os.O_CREAT | os.O_EXCL
     if sys.platform == "win32":
         return win32.open_file(path, flags | os.O_TEMPORARY)
-    descriptor = open_file(path, flags, 0o600)
+    descriptor = open_file(path, flags, PRIVATE_FILE)
     try:
         os.unlink(path)
     except OSError:
@@ -189,19 +192,34 @@ def remove_file(path: str) -> None:
         os.unlink(path)
 
 
-def copy_permissions(path: str, descriptor: int) -> None:
-    """Give an open file the mode of the file `path`.  On Windows both have the access list of their folder."""
+def copy_rights(like: str, file: int | str, added_mode: int = 0, is_private: bool = False) -> None:
+    """Give a file the mode, group and owner of the regular file `like`, as far as this user may.  Raises nothing.
+
+    The rights of a group never pass to another group.  `is_private` limits the mode as `close_to_others` does.  On
+    Windows both files have the access list of their folder.
+    """
     if sys.platform != "win32":
-        os.fchmod(descriptor, stat.S_IMODE(os.stat(path).st_mode))
+        with suppress(OSError):  # a file is missing, the file system has no modes, or only root may give files away
+            status = os.stat(like)
+            if stat.S_ISREG(status.st_mode):
+                mode = (_without_others(status.st_mode) if is_private else status.st_mode & 0o777) | added_mode
+                try:
+                    os.chown(file, -1, status.st_gid)
+                except OSError:
+                    mode = mode & ~stat.S_IRWXG | (mode & stat.S_IRWXO) << 3
+                os.chmod(file, mode)
+                os.chown(file, status.st_uid, -1)
 
 
-def copy_owner(path: str, descriptor: int) -> None:
-    """Give an open file the group and the owner of the file `path`, as far as this user may."""
-    if sys.platform != "win32":
-        status = os.stat(path)
-        with suppress(OSError):
-            os.fchown(descriptor, -1, status.st_gid)
-            os.fchown(descriptor, status.st_uid, -1)
+def close_to_others(path: str) -> None:
+    """Leave a file to its owner if all users have rights to it.  One that was limited to a group stays so."""
+    if sys.platform != "win32" and (mode := os.stat(path).st_mode) & stat.S_IRWXO:
+        os.chmod(path, _without_others(mode))
+
+
+def _without_others(mode: int) -> int:
+    """The group of a file that all may read is mostly a default, and can have all users, as "staff" on macOS."""
+    return mode & (stat.S_IRWXU if mode & stat.S_IRWXO else 0o777)
 
 
 def sync_file(descriptor: int) -> None:

@@ -250,10 +250,10 @@ class Archive:
         for place in self.other_places():
             owner = _OWNER.search(place)
             if os.path.dirname(place) == other_folder and owner and set(owner.groups()) & set(ours):
-                self.disk.make_folder(place, 0o700)
+                self.disk.make_folder(place)
                 return place
         place = os.path.join(other_folder, "-".join([os.path.basename(self.home), os.urandom(6).hex(), "of", *ours]))
-        self.disk.make_folder(place, 0o700)
+        self.disk.make_folder(place)
         self._note_elsewhere(place, place)
         return place
 
