@@ -333,9 +333,8 @@ class ServerProcess(OrderedService):
         path = self.config.string("port-file")
         if path:
             try:
-                self.server.disk.replace(
-                    path, b"%d\n" % (self.server.tcp_port() or self.server.tls_port()), is_lasting=False, is_shared=True
-                )
+                text = b"%d\n" % (self.server.tcp_port() or self.server.tls_port())
+                self.server.disk.replace(path, text, is_lasting=False, is_shared=True, is_public=True)
             except OSError as problem:
                 # Another program waits for this file.
                 self.server.log("warning", f"Failed to write the port file {path}: {problem.strerror}")

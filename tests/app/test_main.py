@@ -200,3 +200,10 @@ def test_signals_blocked_at_startup_are_unblocked(serve) -> None:
     script = [sys.executable, "-c", blocking + RUN_SERVER]
     server = serve([*script, *WORDS])
     assert server.stop() == 0
+
+
+def test_other_users_can_read_the_pid_file_and_the_port_file(serve, tmp_path: Path) -> None:
+    (tmp_path / "usual").touch(0o644)
+    server = serve([*SCRIPT, *WORDS, "--pidfile", "pid", "--port-file", "port"])
+    modes = {(server.folder / name).stat().st_mode for name in ("pid", "port")}
+    assert modes == {(tmp_path / "usual").stat().st_mode}
