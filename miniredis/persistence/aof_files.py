@@ -255,7 +255,8 @@ class AofFiles:
         """Record that the log has all data of this RDB file.  If the record is lost, the file is merely kept."""
         with suppress(OSError):
             text = b"%b %b\n" % (self._snapshot_identity(path), self.on_disk().state())
-            descriptor = self.disk.open_new(self.path(self.prefix()) + names.SNAPSHOT_NOTE)
+            descriptor = self.disk.open_new(note := self.path(self.prefix()) + names.SNAPSHOT_NOTE)
+            self.give_rights(note)
             try:
                 self.disk.write_all(descriptor, text)
             finally:
@@ -460,8 +461,13 @@ class AofFiles:
         text = manifest.format(self.config.flag("aof-checksum"))
         self._written = written = text, manifest.copy()
         has_new_names = not set(self.manifest.files()).issuperset(manifest.files())
+        known = {entry.name for entry in self.manifest.files()}
+        added = [self.path(entry.name) for entry in manifest.files() if entry.name not in known]
 
         def write() -> None:
+            for file in added:
+                self.give_rights(file)
+                self.give_rights(file + names.KEY_LIST)
             if has_new_names:  # a disk may store the manifest's name before theirs
                 self.disk.sync_folder(os.path.dirname(path))
             self.disk.replace(path, text)
@@ -470,6 +476,10 @@ class AofFiles:
                 LogOnDisk(self.disk, self._reader, path, written).state()
 
         return write
+
+    def give_rights(self, path: str) -> None:
+        """Give a new file the rights of the manifest, so that a log that was opened to a group stays so."""
+        self.disk.copy_rights(self.manifest_path(), path)
 
     def renew_spare(self) -> None:
         """At the start: another server may have written the manifest, or a kill may have left the spare behind."""

@@ -182,7 +182,7 @@ class IndexFiles:
             if kind.unsaved() == 0 and disk.identity(path) == state.identity:
                 return None
         temporary = self._temporary_path(new_label())
-        file = SnapshotFile(disk, temporary, 0, lambda done: disk.rename(done, path), self._writers.before_write)
+        file = SnapshotFile(disk, temporary, 0, lambda done: disk.rename_over(done, path), self._writers.before_write)
         return _Writing(kind, path, file, self._engine.time.monotonic_ns())
 
     def _slice(self, writing: _Writing, end_ns: int) -> None:

@@ -58,6 +58,18 @@ def test_each_way_to_save_writes_the_file_once(tmp_path: Path, command: bytes) -
     assert words.files.read(words) == bytes(PIECE_BYTES) + b"end"
 
 
+def test_the_file_is_private_and_then_keeps_its_mode(tmp_path: Path) -> None:
+    words = Words(tmp_path)
+    for mode in (0o600, 0o640):
+        words.run(1, changes_each=1)
+        words.server.connect().call(b"SAVE")
+        words.run(5)
+        (path,) = tmp_path.glob("dump.rdb.*")
+        assert path.stat().st_mode & 0o777 == mode
+        path.chmod(0o640)
+    assert words.saves == 2
+
+
 @pytest.mark.parametrize(("log", "saves"), [("yes", [0, 1, 2, 2]), ("no", [0, 0, 0, 0])])
 def test_a_log_lets_many_changes_or_a_pause_write_the_file(tmp_path: Path, log: str, saves: list[int]) -> None:
     words = Words(tmp_path, appendonly=log)

@@ -523,6 +523,7 @@ class Checkpoints:
                 since_ms = 0
             for frame in uses.frames(keyspace, since_ms, only_resident=since_ms > 0 and self.store.cooled == 0):
                 append(disk, path, [frame], syncs=False)
+            self._files.give_rights(path)
 
     def load_all(self) -> str:
         """Load all values into memory and stop using segments.  Returns why that is not possible, or "" on success."""

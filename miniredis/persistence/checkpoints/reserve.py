@@ -80,6 +80,7 @@ class Reserve:
             if growth > 0:
                 self._demand_free(path, growth + left)
             disk.allocate(path, size)
+            self._files.give_rights(path)
 
         def follow(problem: OSError | None) -> None:
             self._step, self._size = None, size
