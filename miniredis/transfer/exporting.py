@@ -18,7 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO, Any, Final
 
-from miniredis.operating_system import copy_owner, replace_file
+from miniredis.operating_system import PRIVATE_FILE, copy_rights, open_file, replace_file
 from miniredis.transfer import database as databases
 from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.files import COMPRESSIONS, ending_of, is_other_ending, prefix_of
@@ -139,6 +139,10 @@ def _run(options: argparse.Namespace) -> int:
     return min(export.left_out.total(), 1)
 
 
+def _create_private(path: str, flags: int) -> int:
+    return open_file(path, flags, PRIVATE_FILE)
+
+
 def _write_file(path: str, write: Callable[[IO[bytes]], object], mark: bytes) -> None:
     """A file appears only when it is complete.  A link stays a link, and a pipe or a device is written to."""
     is_stream = path == "-" or (os.path.exists(path) and not os.path.isfile(path))
@@ -148,10 +152,10 @@ def _write_file(path: str, write: Callable[[IO[bytes]], object], mark: bytes) ->
         with ExitStack() as stack:
             data: IO[bytes] = sys.stdout.buffer
             if path != "-":
-                data = stack.enter_context(open(path if is_stream else part, "wb" if is_stream else "xb"))
-                if not is_stream and os.path.exists(target):
-                    copy_owner(target, data.fileno())
-                    shutil.copymode(target, part)  # a private file stays private
+                name, mode, opener = (path, "wb", None) if is_stream else (part, "xb", _create_private)
+                data = stack.enter_context(open(name, mode, opener=opener))
+                if not is_stream:
+                    copy_rights(target, data.fileno())
             if compression := COMPRESSIONS.get(Path(path).suffix.lower()):
                 data = stack.enter_context(compression.open(data, "wb"))
             data.write(mark)

@@ -156,3 +156,9 @@ def test_an_export_writes_through_a_link_and_into_a_pipe(desk):
     with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
         assert desk.run(exporting, "pipe.csv", "--prefix", "shop:", "--force") == 0
         assert (pipe.is_fifo(), reader.read()) == (True, text)
+
+
+def test_a_new_export_is_private(desk):
+    desk.load("id,name\n1,ann\n")
+    desk.export("new.csv")
+    assert (desk.folder / "new.csv").stat().st_mode & 0o777 == 0o600
