@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from miniredis.config.reader import ConfigError
 from miniredis.config.saved_text import NotText, plain_text
 from miniredis.data_folder.disk import Disk
@@ -24,6 +26,18 @@ def read_users(path: str) -> bytes:
         raise AclError(f"The file '{path}' cannot be read: {problem}".encode("utf-8", "surrogateescape")) from problem
 
 
+def passwords_in(rules: list[bytes]) -> set[bytes]:
+    """The rules that have a password or its hash."""
+    return {rule for rule in rules if rule.startswith((b">", b"#"))}
+
+
+def _write_users(disk: Disk, path: str, text: bytes, claim: FileClaim | None) -> None:
+    added = passwords_in(text.split())
+    with suppress(OSError, AclError):
+        added -= passwords_in(read_users(path).split())
+    disk.save_state(path, text, is_private=bool(added), is_shared=True, claim=claim)
+
+
 def keep_users_in_file(
     acl: AccessControl, path: str, has_user_lines: bool, disk: Disk | None = None, claim: FileClaim | None = None
 ) -> None:
@@ -34,7 +48,7 @@ def keep_users_in_file(
         raise ConfigError("", 0, b"", BOTH)
     acl.file_name = path.encode("utf-8", "surrogateescape")
     acl.read_file = lambda: read_users(path)
-    acl.write_file = lambda text: (disk or Disk()).save_state(path, text, is_private=True, is_shared=True, claim=claim)
+    acl.write_file = lambda text: _write_users(disk or Disk(), path, text, claim)
     try:
         acl.load_text(acl.read_file())
     except OSError as problem:

@@ -7,11 +7,12 @@ from functools import cached_property, partial
 from typing import Final
 
 from miniredis import operating_system
+from miniredis.app.acl_file import passwords_in
 from miniredis.app.configuration.password_files import differing_from_files
 from miniredis.app.programs.options import Start, find_files, read_file
 from miniredis.app.users import INHERIT, IncludedUsers, log_in_alike
 from miniredis.config.config import Config
-from miniredis.config.reader import ConfigError, Line
+from miniredis.config.reader import ConfigError, Line, name_of, read_lines
 from miniredis.config.rewriter import Baseline, rewrite
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.file_claim import FileClaim
@@ -37,6 +38,20 @@ def drop_foreign_identity(config: Config, path: str) -> None:
     ]
     if foreign:
         config.assign_lines("sentinel", [words for words in config.lines("sentinel") if words not in foreign])
+
+
+def _secrets_in(config: Config, text: bytes) -> set[bytes]:
+    """The passwords, hashes and other sensitive values in the text of one file.  Raises `ConfigError`."""
+    found = set()
+    for line in read_lines(text):
+        directive = config.find(line.name)
+        if directive is None or not line.words:
+            continue
+        if directive.name == "user":
+            found |= passwords_in(line.words[1:])
+        elif directive.sensitive or name_of(line.words[0]) in directive.password_options:
+            found.add(line.words[-1])
+    return found - {b""}
 
 
 class ConfigFile:
@@ -93,9 +108,11 @@ class ConfigFile:
         config = self._engine.config
         # The line of the default user replaces requirepass, whose value is or will be that of the user's file.
         unstored = ["requirepass"] if self._engine.acl.has_password_file(DEFAULT) else []
-        text = rewrite(read_file(self.path), config, self._find_files, with_defaults, self._baseline, unstored)
+        old = read_file(self.path)
+        text = rewrite(old, config, self._find_files, with_defaults, self._baseline, unstored)
         lines = self._baseline.read_files(text, self._find_files)
-        self._disk.save_state(self.path, text, is_shared=True, claim=self._claim)
+        gains_secret = not _secrets_in(config, text) <= _secrets_in(config, old)
+        self._disk.save_state(self.path, text, is_private=gains_secret, is_shared=True, claim=self._claim)
         self.rewrites += 1
         self._baseline.note_saved(config, lines)
         self.list_overridden(lines)
