@@ -48,7 +48,7 @@ def handed_over() -> list[int]:
         for name in ("LISTEN_PID", "LISTEN_FDS"):
             os.environ.pop(name, None)
         return found
-    return descriptors_taken_by_twisted() or descriptors_in(first_environment())
+    return descriptors_taken_by_twisted()
 
 
 def descriptors_in(environment: Mapping[str, str]) -> list[int]:
@@ -57,16 +57,6 @@ def descriptors_in(environment: Mapping[str, str]) -> list[int]:
     if environment.get("LISTEN_PID") != str(os.getpid()) or not count.isdecimal():
         return []
     return list(range(FIRST_DESCRIPTOR, FIRST_DESCRIPTOR + int(count)))
-
-
-def first_environment() -> dict[str, str]:
-    """The environment with which this process was started; empty if the system does not provide it."""
-    try:
-        with open("/proc/self/environ", "rb") as file:
-            words = os.fsdecode(file.read()).split("\0")
-    except OSError:
-        return {}
-    return {name: value for name, _, value in (word.partition("=") for word in words)}
 
 
 def inherited_sockets(descriptors: Sequence[int], environment: Mapping[str, str] = os.environ) -> Inherited:
