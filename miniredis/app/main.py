@@ -108,7 +108,10 @@ def _interrupted(number: int, frame: FrameType | None) -> None:
 
 
 def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None = None) -> None:
-    """Run the server until it is stopped; `new_process` creates another kind than the usual one."""
+    """Run the server until it is stopped; `new_process` creates that of a folder instead of the usual one."""
+    from miniredis.app.title import keep_title
+
+    keep_title(start.config, start.config_file, folder=start.folder if new_process else "")
     if start.config.int("cluster-local"):
         run_cluster(start)
         return

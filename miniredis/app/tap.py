@@ -15,6 +15,7 @@ from miniredis.app.process import ServerProcess, why_not_writable
 from miniredis.app.programs.local_cluster import LocalCluster
 from miniredis.app.programs.options import Start, start_or_exit
 from miniredis.app.reactor import install_reactor
+from miniredis.app.title import keep_title
 from miniredis.config.config import Config
 
 
@@ -92,6 +93,8 @@ def makeService(options: Options) -> Service:
     from twisted.internet import reactor
 
     assert options.start is not None
+    if options.parent is not None:  # else an application makes the service, not twistd
+        keep_title(options.start.config, options.start.config_file)
     if options.start.config.int("cluster-local"):
         return LocalCluster(options.start, reactor)
     return ServerProcess(options.start, reactor)

@@ -190,13 +190,12 @@ GENERAL: Final = DirectiveGroup(
         Directive(
             "always-show-logo", YES_NO, "no", "Show the logo even if the log is not a terminal.", "fixed accepted"
         ),
-        Directive("set-proc-title", YES_NO, "yes", "Change the title of the process.", "fixed accepted"),
+        Directive("set-proc-title", YES_NO, "yes", "Replace the arguments that ps shows by a title.", "fixed"),
         Directive(
             "proc-title-template",
             TitleTemplate("template"),
             '"{title} {listen-addr} {server-mode}"',
-            "Template of the process title.",
-            "accepted",
+            "The title; it can also have {port}, {tls-port}, {unixsocket} and {config-file}.",
         ),
         Directive(
             "locale-collate", Text("locale"), "", "Locale that sorts strings in SORT ... ALPHA.", "accepted valkey"

@@ -46,6 +46,7 @@ from miniredis.operating_system.processes import (
     kill,
     poll_child,
     replace_process,
+    set_title,
     start_dependent,
     start_script,
     stop_dependent,
@@ -99,6 +100,7 @@ from miniredis.operating_system.sockets import (
 from miniredis.operating_system.system_log import open_system_log, write_system_log
 
 __all__ = [
+    "set_title",
     "start_dependent",
     "start_script",
     "stop_dependent",

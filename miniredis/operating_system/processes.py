@@ -172,6 +172,16 @@ def daemonize() -> int:
     return writing
 
 
+def set_title(title: str) -> None:
+    """Replace the command line that other processes see, and with it /proc/PID/environ.  Windows cannot do that."""
+    if sys.platform != "win32":
+        import setproctitle  # not for applications: on macOS the import has effects on their forks
+
+        name = setproctitle.getthreadtitle()
+        setproctitle.setproctitle(title.encode("utf-8", "backslashreplace").decode())
+        setproctitle.setthreadtitle(name)  # killall and top go by this name
+
+
 def replace_process(arguments: list[str]) -> NoReturn:
     """Run this program instead of the present one.  On Windows it gets a new process ID."""
     if sys.platform == "win32":

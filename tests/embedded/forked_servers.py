@@ -67,7 +67,8 @@ def serve():
         if pid == 0:
             folder, environment = pickle.loads(request[0])
             sys.argv[1:] = [folder]
-            os.environ.update(environment)
+            # setproctitle finds the arguments by the place of the first variable, which must therefore not move.
+            os.environ.update(environment.items() - os.environ.items())
             return import_module("miniredis.app.folder_server.__main__").main()
 
 

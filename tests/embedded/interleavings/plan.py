@@ -75,10 +75,10 @@ class Plan:
 
     def servers(self, with_temporary: bool = False) -> list[int]:
         """The IDs of the processes that serve the folder, or are about to.  Temporary folders are beside it."""
-        wanted = b"\0%b/" % bytes(self.root) if with_temporary else b"\0%b\0" % bytes(self.folder)
+        wanted = b" %b/" % bytes(self.root) if with_temporary else b" %b " % bytes(self.folder)
         found = []
         for name in filter(str.isdigit, os.listdir("/proc")):
             with suppress(OSError):
-                if wanted in Path("/proc", name, "cmdline").read_bytes():
+                if wanted in Path("/proc", name, "cmdline").read_bytes().replace(b"\0", b" "):
                     found.append(int(name))
         return found
