@@ -72,6 +72,8 @@ class Config:
         self._given: dict[str, list[Line]] = {}
         #: The names that were given a value, even if it is the default.
         self.chosen: set[str] = set()
+        #: Ends the errors of maxmemory and maxdisk if these may come from a folder, and not from the user.
+        self.limit_advice = b""
         #: The lines that `load` has read.
         self.loaded_lines: list[Line] = []
         #: The directives whose passwords were read from files.

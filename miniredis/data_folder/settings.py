@@ -27,17 +27,16 @@ CHECKSUM: Final = "checksum"
 RECORD: Final = "format"
 #: The entry that lists the settings that `open` applies, but no other server.
 OPEN_ONLY: Final = "open-only"
-#: The entry for a maxmemory that evicts, beside hot-memory.  Release 0.4 ignores hot-memory, and would evict all that
-#: is on disk.  So the entry `maxmemory` then has NO_SIZE, for which releases before 0.7 refuse the file.
+#: Releases 0.7 to 0.9 stored maxmemory under this name if it stood beside hot-memory and a policy that evicts.
 HOT_MAXMEMORY: Final = "maxmemory-with-hot-memory"
-NO_SIZE: Final = "needs miniredis 0.7"
 DEFAULT_DATABASES: Final = 16
 #: The settings that need the append-only file.
 LIMITS: Final = ("hot-memory", "maxdisk")
 NEED_LOG: Final = (*LIMITS, "aof-history-seconds")
 #: The keywords that tell where the data is and how much of it and of its history is kept.  None of them runs code,
-#: opens a port or names another place, since a folder may come from somebody else.
-REMEMBERED: Final = ("databases", *FILE_NAMES, "maxmemory", "maxmemory-policy", *NEED_LOG)
+#: opens a port or names another place, since a folder may come from somebody else.  maxmemory-policy is not among them:
+#: keys are evicted only for a caller that names it.
+REMEMBERED: Final = ("databases", *FILE_NAMES, "maxmemory", *NEED_LOG)
 #: The aux fields of an RDB file are within this number of bytes.
 AUX_BYTES: Final = 4096
 
@@ -98,7 +97,7 @@ def _doubtful(folder: Folder, settings: Directives) -> list[str]:
     found = [name for name, file in has_own_data.items() if os.path.exists(os.path.join(folder.path, file))]
     if word_of(settings, "databases") in map(str, range(DEFAULT_DATABASES)):
         found.append("databases")
-    return [name for name in (*found, "maxmemory", "maxmemory-policy") if name in settings]
+    return [name for name in (*found, "maxmemory") if name in settings]
 
 
 def _is_of_format_5(folder: Folder, settings: Directives) -> bool:
@@ -116,25 +115,11 @@ def keep_upgrade(folder: Folder, settings: Directives) -> None:
     """Store what `read_settings` has concluded from other files, before a server changes them.  Raises no OSError."""
     with suppress(OSError):
         lacks_record = _doubtful(folder, settings) and _read(folder)[1] is None
-        if (lacks_record or misleads_older_releases(folder, settings)) and sharing.foreign_owner(
-            folder.private
-        ) is None:
+        if lacks_record and sharing.foreign_owner(folder.private) is None:
             folder.write(SETTINGS_FILE, settings_text(settings), is_lasting=True)
 
 
-def _has_both_limits(settings: Directives) -> bool:
-    return "maxmemory" in settings and word_of(settings, "hot-memory", "0") != "0"
-
-
-def misleads_older_releases(folder: Folder, settings: Directives) -> bool:
-    """Whether the file of these settings is from a release that stored maxmemory beside hot-memory in another way."""
-    return _has_both_limits(settings) and folder.read(SETTINGS_FILE) != settings_text(settings)
-
-
 def settings_text(settings: Directives) -> str:
-    if _has_both_limits(settings) and word_of(settings, "maxmemory-policy", "noeviction").lower() != "noeviction":
-        # In this order, since release 0.7 takes the later of the two entries.
-        settings = {**settings, "maxmemory": [[NO_SIZE]], HOT_MAXMEMORY: settings["maxmemory"]}
     stored = {**settings, RECORD: [[FormatRecord().text()]]}
     return json.dumps({**stored, CHECKSUM: _checksum(stored)})
 

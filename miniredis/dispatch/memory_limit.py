@@ -25,14 +25,14 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.context import Client
-from miniredis.commands.declaration import DENYOOM, MAY_REPLICATE, WRITE, Command
+from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
-from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY, GATE_WRITES_REFUSED
+from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
@@ -171,15 +171,14 @@ class MemoryLimit(Rule):
         self.was_full = False
         #: Whether this replica lacks keys of its primary by eviction; replication resets it.
         self.has_evicted_as_replica = False
-        #: The directives for whose limits nothing is evicted, until they change or a write is not refused.
-        self.spared_limits: set[str] = set()
+        #: Whether the data is a copy for readers.  It cannot grow, and eviction would only make their answers wrong.
+        self.is_passive = False
         self._modifications = ModifiedKeys(keyspace)
 
     def set_limit(self, limit: int) -> None:
         """Set the limit in bytes; 0 for none."""
         if limit != self.limit:
             self._ceiling = ANY_BYTES
-            self.spared_limits.discard("maxmemory")
         self.limit = limit
         self._bound = limit or (ANY_BYTES // 2 if self._disk_limit > 0 else 0)
         if self._bound > 0 or self._clients.memory.limit > 0:
@@ -191,7 +190,6 @@ class MemoryLimit(Rule):
     def set_disk_limit(self, limit: int) -> None:
         if limit != self._disk_limit:
             self._disk_limit, self._ceiling = limit, ANY_BYTES
-            self.spared_limits.discard("maxdisk")
             self.set_limit(self.limit)
 
     def use_segments(self, room: RoomPolicy, refusals: Refusals) -> None:
@@ -225,8 +223,6 @@ class MemoryLimit(Rule):
         """Evict keys until memory is below the limit; if that fails, refuse commands that need memory."""
         if session.buffer_bytes > 0:
             session.count_buffers(0)  # its requests run again; what still waits after its turn is counted then
-        if len(self.spared_limits) > 0 and command.flags & (WRITE | MAY_REPLICATE):
-            self._end_sparing()
         refusals = self.refusals
         if refusals is not None and command.flags & DENYOOM and not (session.is_replaying or self._delivery.nesting):
             refusals.check_size(session, command, argv)
@@ -240,18 +236,12 @@ class MemoryLimit(Rule):
             command.name == b"exec"
             and any(admission.flags_of(each.command, each.argv) & DENYOOM for each in session.queued)
         ):
-            raise out_of_memory()
+            raise ReplyError(self.limit_error())
         return None
 
-    def _end_sparing(self) -> None:
-        if not self._admission.gates & GATE_WRITES_REFUSED:
-            self.spared_limits.clear()
-
-    def _is_excess_spared(self) -> bool:
-        room, spared = self._room, self.spared_limits
-        if room is None:
-            return "maxmemory" in spared
-        return ("maxmemory" in spared or room.memory_excess() <= 0) and ("maxdisk" in spared or room.disk_excess() <= 0)
+    def limit_error(self, text: bytes = b"") -> bytes:
+        """The error of a limit that is reached, by default of maxmemory."""
+        return (text or out_of_memory().message) + self._config.limit_advice
 
     def is_at_limit(self) -> bool:
         """Whether maxmemory or maxdisk stops the running request."""
@@ -261,7 +251,7 @@ class MemoryLimit(Rule):
         """The error that the running request gets for adding data; empty if it has room."""
         if self.refusals is not None:
             return self.refusals.denial(allows_oom)
-        return out_of_memory().message if self.was_full and not allows_oom else b""
+        return self.limit_error() if self.was_full and not allows_oom else b""
 
     def demand_room(self, command: Command, denial: bytes, begun_script: list[bytes] | None = None) -> None:
         """Raise `denial` if a script or a module adds data with this command.  A script that has written goes on."""
@@ -282,7 +272,7 @@ class MemoryLimit(Rule):
             ceiling, self._ceiling = self._ceiling, ANY_BYTES
             if self._admission.gates & GATE_LOADING:
                 return True  # the rest of the append-only file may change any key
-            if len(self.spared_limits) > 0 and self._is_excess_spared():
+            if self.is_passive:
                 return True
             if self._keyspace.is_frozen:
                 return True  # no evictions during a pause: replicas would have to receive them

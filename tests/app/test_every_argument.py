@@ -342,15 +342,21 @@ def test_a_live_folder(run, tmp_path, keywords):
 
 
 @pytest.mark.parametrize("limit", ["maxmemory", "maxdisk"])
-def test_a_remembered_limit_evicts_only_after_a_write(run, tmp_path, limit):
+def test_a_remembered_limit_evicts_only_for_a_caller_that_names_the_policy(run, start, tmp_path, limit):
     with miniredis.open(folder := tmp_path / "data", maxmemory_policy="allkeys-random", **{limit: "2mb"}) as db:
         db.client().config_set(limit, "100mb")
         for number in range(KEYS):
             db.client().hset(f"shop:{number}", "name", os.urandom(200_000).hex())
     assert set(look(run, folder).values()) == {KEYS}
-    with miniredis.open(folder, **{"maxdisk" if limit == "maxmemory" else "maxmemory": "1gb"}) as db:
-        assert db.client().dbsize() == KEYS
-        db.client().set("a", 1)
+    status, output, errors = run("shell", folder, "set", "a", "1")
+    assert status != 0 and f"'{limit}'" in output + errors and "maxmemory_policy" in output + errors
+    assert run("import", "../new.csv", folder)[0] != 0
+    process, _, client = start("miniredis", *LOG)
+    with pytest.raises(redis.OutOfMemoryError, match="set maxmemory-policy"):
+        client.set("a", 1)
+    assert client.dbsize() == KEYS
+    stop(process)
+    with miniredis.open(folder, maxmemory_policy="allkeys-random") as db:
         until(lambda: db.client().dbsize() < KEYS)
 
 

@@ -39,7 +39,7 @@ def test_keywords_that_shape_the_data_are_remembered_until_others_are_given(tmp_
     with miniredis.open(tmp_path, maxmemory=0) as db:
         assert db.client(db=20).get("key") == b"1"
         found = db.client().config_get("appendfilename", "maxmemory", "maxmemory-policy", "hz")
-    assert found == {"appendfilename": "my.aof", "maxmemory": "0", "maxmemory-policy": "allkeys-lru", "hz": "10"}
+    assert found == {"appendfilename": "my.aof", "maxmemory": "0", "maxmemory-policy": "noeviction", "hz": "10"}
 
 
 @pytest.mark.medium
@@ -84,21 +84,13 @@ def test_torn_settings_or_a_flipped_bit_never_give_other_values(tmp_path: Path) 
                 assert remembered(folder) == wanted
 
 
-@pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
-def test_older_releases_keep_maxmemory_or_refuse_the_settings(tmp_path: Path, policy: str) -> None:
-    """Releases up to 0.6 read only the entry `maxmemory`, and 0.4 would evict what hot-memory has left on disk."""
-    from miniredis.app.folder_server.settings import Settings, remembered
+def test_the_limit_of_an_earlier_release_is_read_without_its_policy(tmp_path: Path) -> None:
+    from miniredis.app.folder_server.settings import remembered
 
-    folder, others = Folder(str(tmp_path)), {"hot-memory": [["2mb"]], "maxmemory-policy": [[policy]]}
-    folder.create()
-    folder.write("settings.json", json.dumps({**others, "maxmemory-with-hot-memory": [["20mb"]]}))  # as 0.7 wrote it
-    Settings(folder, Launch({}, [])).keep()
-    assert remembered(folder)["maxmemory"] == [["20mb"]]
-    stored = json.loads(folder.read("settings.json"))
-    assert stored["maxmemory"] == [["20mb" if policy == "noeviction" else "needs miniredis 0.7"]]
-    assert [lines for name, lines in stored.items() if name in ("maxmemory", "maxmemory-with-hot-memory")][-1] == [
-        ["20mb"]
-    ]
+    (folder := Folder(str(tmp_path))).create()
+    limits = {"hot-memory": [["2mb"]], "maxmemory": [["needs miniredis 0.7"]], "maxmemory-with-hot-memory": [["20mb"]]}
+    folder.write("settings.json", json.dumps({**limits, "maxmemory-policy": [["allkeys-lru"]]}))
+    assert remembered(folder) == {"hot-memory": [["2mb"]], "maxmemory": [["20mb"]]}
 
 
 @pytest.mark.medium

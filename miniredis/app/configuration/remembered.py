@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from typing import Final
 
 from miniredis.config.config import Config
 from miniredis.config.values import Refused
@@ -17,6 +18,11 @@ from miniredis.data_folder.settings import (
     open_only,
     read_settings,
     word_of,
+)
+
+LIMIT_ADVICE: Final = (
+    b" The folder remembers its limits, but no policy: delete keys, raise the limit (0 is none), or set "
+    b"maxmemory-policy to evict keys."
 )
 
 
@@ -34,6 +40,8 @@ def follow_folder(config: Config, disk: Disk | None = None) -> list[tuple[str, s
                 taken.append(name)
     except (DamagedSettings, OSError, Refused, UnicodeError) as problem:
         return [("warning", f"The settings that {folder.path} remembers cannot be used: {problem}")]
+    if any(config.int(name) for name in taken if name in ("maxmemory", "maxdisk")):
+        config.limit_advice = LIMIT_ADVICE
     if any(config.int(name) for name in taken if name in NEED_LOG):
         for name in ("appendonly", "aof-checkpoints"):
             if name not in config.chosen:

@@ -159,6 +159,7 @@ class Members:
 
     def _welcome(self, connection: socket.socket, greeting: Greeting) -> None:
         self._installs[connection] = greeting.install
+        self._reactor.callFromThread(self._check_policy)  # without waiting, since a script may keep the reactor
         if greeting.has_workers:
             self._secret_ports.expect_workers()
         with self._news_lock:
@@ -248,7 +249,15 @@ class Members:
         return ""
 
     def _is_lingering(self) -> bool:
-        return self._linger.is_on() and all(_has_ended(connection) for connection in list(self._installs))
+        return self._linger.is_on() and self._have_all_left()
+
+    def _have_all_left(self) -> bool:
+        return all(_has_ended(connection) for connection in list(self._installs))
+
+    def _check_policy(self) -> None:
+        """After the last process the policy stays, so that the stop saves which keys were used."""
+        if not self._have_all_left():
+            self._settings.end_unnamed_policy(self._present_keywords())
 
     def _present_keywords(self) -> list[Directives]:
         """A process may close the database and open it again before the thread of its first connection has run."""
@@ -257,6 +266,7 @@ class Members:
     def _leave(self, connection: socket.socket) -> None:
         self._keywords.pop(connection, None)
         self._installs.pop(connection, None)
+        self._check_policy()
         if not self._is_retired:
             self._restarts.release(connection)
             self._linger.note_use()

@@ -95,8 +95,12 @@ class EmbeddedProcess(ServerProcess):
         # First, so that persistence does not write to a folder that was replaced.
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)
         self.server.persistence.persistence.live.answers_unwritten = False
-        self.server.persistence.persistence.checkpoints.is_passive = self._folder.purpose() is Purpose.READING
-        self._spare_found_data()
+        is_reader = self._folder.purpose() is Purpose.READING
+        self.server.persistence.persistence.checkpoints.is_passive = is_reader
+        self.server.engine.memory_limit.is_passive = is_reader
+        # The last server may have had a history that the folder does not remember, and no rewrite may delete it.
+        has_choice = "aof-history-seconds" in settings.keywords | settings.remembered
+        self.server.persistence.persistence.history.keeps_found = not (has_choice or is_reader)
         self.server.upkeep.rounds += [
             self._make_way,
             self._watch_sockets,
@@ -105,16 +109,6 @@ class EmbeddedProcess(ServerProcess):
         ]
         self._serve_others = self.server.engine.process.while_busy
         self.server.engine.process.while_busy = self._while_busy
-
-    def _spare_found_data(self) -> None:
-        """The last server may have had a higher limit or a history, which the folder does not remember.
-
-        So a program that only looks evicts nothing, and no rewrite deletes the history in the log that was found.
-        """
-        given, is_reader = self._settings.keywords.keys(), self._folder.purpose() is Purpose.READING
-        self.server.engine.memory_limit.spared_limits = {"maxmemory", "maxdisk"} - set(() if is_reader else given)
-        has_choice = "aof-history-seconds" in given | self._settings.remembered.keys()
-        self.server.persistence.persistence.history.keeps_found = not (has_choice or is_reader)
 
     # -- start
 

@@ -2,7 +2,8 @@
 
 A keyword takes effect when it is first given, as by CONFIG SET, and stays until the last process has left.  It is
 refused if a process that is still there gave another value, since that process may rely on it, unless `open` got
-`override=True`.  Those in `REMEMBERED` stay until another value is given.
+`override=True`.  Those in `REMEMBERED` stay until another value is given.  maxmemory-policy deletes keys, so it is in
+effect only while a process that has named it is there.
 """
 
 from __future__ import annotations
@@ -22,7 +23,6 @@ from miniredis.data_folder.settings import (
     REMEMBERED,
     SETTINGS_FILE,
     DamagedSettings,
-    misleads_older_releases,
     open_only,
     read_settings,
     settings_text,
@@ -41,6 +41,11 @@ DEFAULTS: Final[Directives] = {
     # Each start reads the log, so it is kept short.
     "auto-aof-rewrite-min-size": [["8mb"]],
 }
+POLICY: Final = "maxmemory-policy"
+LIMIT_ADVICE: Final = (
+    b" The folder remembers its limits, but no policy: delete keys, or give miniredis.open a higher limit (0 is none) "
+    b"or a maxmemory_policy that evicts keys."
+)
 REPLACES: Final = "miniredis.open(..., override=True) replaces it"
 RESTARTS: Final = (
     "a new value needs a new server, which miniredis.open(..., override=True) starts if no other process has the "
@@ -67,10 +72,15 @@ class Settings:
         #: The password of the loopback ports; empty with Unix sockets.
         self.secret = "" if launch.sockets else self._secret()
         directives = {**DEFAULTS, **self.remembered, **self.keywords}
+        #: Whether the configuration has the policy of `keywords`.
+        self._has_policy = POLICY in directives and POLICY in launch.directives | launch.replacing
+        if not self._has_policy:
+            directives.pop(POLICY, None)
         if self.secret and not _names_password(directives):
             directives["requirepass"] = [[self.secret]]
         self.config = _configuration(directives)
         self.config.assign("dir", os.fsencode(folder.path))
+        self.config.limit_advice = LIMIT_ADVICE
 
     def _present(self, launch: Launch) -> Directives:
         """The keywords of a database that is open, and whose server has ended.
@@ -127,7 +137,15 @@ class Settings:
             names = ", ".join(name.decode() for name, _ in changes)
             raise Unusable(f"{ALREADY_OPEN}, and {names} cannot be set now: {problem}") from problem
         self.keywords.update(wanted)
+        self._has_policy = self._has_policy or POLICY in wanted
         self.keep()
+
+    def end_unnamed_policy(self, present: Iterable[Directives]) -> None:
+        """Stop evicting unless one of the `present` processes has named the policy, or CONFIG SET has changed it."""
+        if self._has_policy and not any(POLICY in keywords for keywords in present):
+            self._has_policy = False
+            if self.config.value(POLICY) == _value(POLICY, self.keywords):
+                self.config.assign(POLICY, b"noeviction")
 
     def _is_fixed(self, name: str) -> bool:
         directive = self.config.find(name)
@@ -161,7 +179,7 @@ class Settings:
         if left := [name for name in open_only(self.remembered) if name not in kept]:
             lasting[OPEN_ONLY] = [left]
         with suppress(*([] if must_remember else [OSError])):
-            if lasting != self.remembered or misleads_older_releases(self.folder, lasting):
+            if lasting != self.remembered:
                 self.remember(lasting)
         if secrets:
             kept[WITHHELD] = [list(secrets), [check_digits(lines) for lines in secrets.values()]]

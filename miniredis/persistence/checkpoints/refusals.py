@@ -26,7 +26,7 @@ from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.checkpoints.policy import ADMITTED, Limit, Verdict
 from miniredis.persistence.checkpoints.reserve import history_note
 from miniredis.persistence.checkpoints.room import Room
-from miniredis.resp.errors import ReplyError, out_of_memory
+from miniredis.resp.errors import ReplyError
 
 OVER_MAXDISK: Final = b"OOM command not allowed when the data > 'maxdisk'."
 FULL_DISK: Final = b"OOM command not allowed when the disk is full. Deleting keys frees room."
@@ -92,7 +92,7 @@ class SegmentRefusals(Refusals):
 
     def denial(self, allows_oom: bool) -> bytes:
         if self.is_at_limit() and not allows_oom:
-            return _error_of(self._verdict.limit)
+            return self._error_of(self._verdict.limit)
         return self.disk_error() or (SHORT_DISK if self._verdict.is_disk_short and not allows_oom else b"")
 
     def lets_pass(self, command: Command) -> bool:
@@ -110,7 +110,7 @@ class SegmentRefusals(Refusals):
         self._verdict = policy.verdict(self._room.figures, self._share_of(session, [], is_short=True))
         flags = self._engine.admission.flags_to_check(session, command, argv)
         if flags & DENYOOM and self.is_at_limit() and not self.lets_pass(command):
-            raise self.refusal(_error_of(self._verdict.limit))
+            raise self.refusal(self._error_of(self._verdict.limit))
 
     def admit(self, session: Session, command: Command, argv: list[bytes]) -> None:
         engine, room = self._engine, self._room
@@ -224,7 +224,7 @@ class SegmentRefusals(Refusals):
         if engine.memory_limit.was_full and policy.excess(now) > 0:
             if not policy.has_reserve(now):
                 return False
-            error = _error_of(Limit.MAXDISK if policy.disk_excess(now) > 0 else Limit.MAXMEMORY)
+            error = self._error_of(Limit.MAXDISK if policy.disk_excess(now) > 0 else Limit.MAXMEMORY)
         elif not error and policy.is_disk_short(now) and engine.problems.find(DATA_LIMIT_ON_DISK) is not None:
             error = SHORT_DISK  # only a refusal begins this problem: many merges make the disk short briefly
         if error:
@@ -236,9 +236,8 @@ class SegmentRefusals(Refusals):
             engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)
         return len(error) > 0
 
-
-def _error_of(limit: Limit) -> bytes:
-    return OVER_MAXDISK if limit is Limit.MAXDISK else out_of_memory().message
+    def _error_of(self, limit: Limit) -> bytes:
+        return self._engine.memory_limit.limit_error(OVER_MAXDISK if limit is Limit.MAXDISK else b"")
 
 
 def _size_of(argv: list[bytes]) -> int:

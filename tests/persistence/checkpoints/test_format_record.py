@@ -127,13 +127,13 @@ def test_a_server_applies_only_the_settings_that_the_servers_of_their_release_ap
     assert taken_by_a_server(tmp_path / "backup")[:2] == expected[:2]
 
 
-def test_release_0_4_cannot_read_a_maxmemory_that_evicts_beside_hot_memory(tmp_path):
+def test_a_server_takes_the_limit_of_a_folder_but_not_its_policy(tmp_path):
     (folder := Folder(str(tmp_path))).create()
-    limits = {"maxmemory": [["4m"]], "maxmemory-policy": [["allkeys-lru"]], "hot-memory": [["1m"]]}
-    folder.write("settings.json", json.dumps({**limits, "format": [["6"]]}))
-    assert taken_by_a_server(tmp_path)[0] == 4_000_000
-    assert json.loads(folder.read("settings.json"))["maxmemory"] == [["needs miniredis 0.7"]]
-    assert taken_by_a_server(tmp_path)[0] == 4_000_000
+    folder.write("settings.json", settings_text({"maxmemory": [["4m"]], "maxmemory-policy": [["allkeys-lru"]]}))
+    (config := Config()).assign("dir", bytes(tmp_path))
+    follow_folder(config)
+    assert (config.int("maxmemory"), config.text("maxmemory-policy")) == (4_000_000, b"noeviction")
+    assert b"maxmemory-policy" in config.limit_advice
 
 
 @pytest.mark.parametrize(
