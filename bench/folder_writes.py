@@ -84,7 +84,7 @@ def column(megabytes: int, scripts: int) -> dict[str, str]:
         found["only read"] = run(ours(more="r.get(r.randomkey())"), folder, 0)
         found["readonly=True"] = run(ours("readonly=True", "r.get(r.randomkey())"), folder, 0)
         found["add 1 MB with maxmemory"] = run(ours("maxmemory='9gb', maxmemory_policy='allkeys-lru'"), folder)
-        run(ours("maxmemory=0, maxmemory_policy='noeviction'", INDEX), folder, 0, 1)
+        run(ours("maxmemory=0", INDEX), folder, 0, 1)
         found["add 1 MB with a small index"] = run(ours(), folder)
         run(ours("aof_history_seconds=86400", "r.ft('i').dropindex()"), folder, 1, 1)
         before = size_of(folder)
