@@ -8,6 +8,7 @@ closing it, such as a worker that gets a `Database` with each task, would otherw
 from __future__ import annotations
 
 import socket
+from contextlib import AbstractContextManager, nullcontext, suppress
 
 from miniredis.data_folder.folder import Directives
 from miniredis.embedded.channel import is_readable
@@ -38,6 +39,13 @@ class Use:
         self.renaming = ""
         #: Set when the handle of this use is closed, or its `open` was interrupted.  It is set without a lock.
         self.has_ended = False
+
+    def prolong_claim(self) -> AbstractContextManager[object]:
+        """Let the server see the claim until the end of a block.  This needs no lock."""
+        with suppress(OSError):  # no descriptor is free, or another thread has closed the connection
+            if (claim := self.claim) is not None and (connection := claim.connection) is not None:
+                return connection.dup()
+        return nullcontext()
 
 
 class Claims:

@@ -156,10 +156,11 @@ class Membership:
 
         Raises `OSError` if it could not save, or was killed before it had.
         """
-        state_before = self._change(partial(self._leave, use))
-        if self.state is State.CLOSED:
-            if self._watcher is not None:
+        with use.prolong_claim():  # or the server would take this process for one that stays, without its keywords
+            state_before = self._change(partial(self._leave, use))
+            if self.state is State.CLOSED and self._watcher is not None:
                 self._watcher.join()  # the connection lasts until the watcher has ended
+        if self.state is State.CLOSED:
             departure.await_stop(self.folder)
         if state_before is None:
             return

@@ -10,6 +10,10 @@ import redis
 
 import miniredis
 from embedded.processes import eventually, has_ended, kill_server, output_of, server_pid
+from miniredis.app.folder_server.settings import Settings
+from miniredis.data_folder.folder import Folder
+from miniredis.embedded.channel import Launch
+from miniredis.embedded.membership import Membership
 
 pytestmark = pytest.mark.medium
 
@@ -67,6 +71,15 @@ def test_the_policy_outlasts_a_killed_server_for_the_process_that_named_it(tmp_p
         fill(db)
 
 
+def test_a_policy_that_is_named_again_returns(tmp_path: Path) -> None:
+    """After a kill, the keywords of a process can reach the next server later than the process itself."""
+    (folder := Folder(str(tmp_path))).create()
+    settings = Settings(folder, Launch(named := {"maxmemory-policy": [["allkeys-lru"]]}, []))
+    for present, policy in (([], b"noeviction"), ([named], b"allkeys-lru")):
+        settings.follow_policy(present)
+        assert settings.config.text("maxmemory-policy") == policy
+
+
 def test_a_lingering_server_evicts_only_for_the_programs_that_name_the_policy(tmp_path: Path) -> None:
     pid = int(output_of(CACHE_PROGRAM, tmp_path))
     with miniredis.open(tmp_path) as db:
@@ -86,9 +99,20 @@ def test_a_policy_of_config_set_stays(tmp_path: Path) -> None:
         assert policy_of(plain) == "allkeys-random"
 
 
-def test_the_last_close_still_saves_which_keys_were_used(tmp_path: Path) -> None:
+def test_the_last_close_still_saves_which_keys_were_used(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    release = Membership._release
+
+    def release_late(*arguments: object) -> None:
+        """Give the server turns in which it could notice that the keywords end before the process leaves."""
+        with redis.from_url(url) as client:
+            for _ in range(200):
+                client.ping()
+        release(*arguments)
+
     with miniredis.open(tmp_path, hot_memory="1mb", maxmemory_policy="allkeys-lru") as db:
         fill(db)
+        url = db.url
+        monkeypatch.setattr(Membership, "_release", release_late)
     assert (tmp_path / "appendonlydir/appendonly.aof.uses").exists()
 
 

@@ -22,7 +22,7 @@ from miniredis.app.folder_server.install import has_package
 from miniredis.app.folder_server.linger import Linger
 from miniredis.app.folder_server.restarts import Restarts
 from miniredis.app.folder_server.secret_ports import SecretPorts
-from miniredis.app.folder_server.settings import Settings, Unusable
+from miniredis.app.folder_server.settings import POLICY, Settings, Unusable
 from miniredis.app.platform import lua_warning
 from miniredis.data_folder.folder import Directives
 from miniredis.embedded import channel
@@ -159,7 +159,8 @@ class Members:
 
     def _welcome(self, connection: socket.socket, greeting: Greeting) -> None:
         self._installs[connection] = greeting.install
-        self._reactor.callFromThread(self._check_policy)  # without waiting, since a script may keep the reactor
+        if not greeting.is_returning:  # else its keywords may still follow
+            self._reactor.callFromThread(self._check_policy)  # without waiting, since a script may keep the reactor
         if greeting.has_workers:
             self._secret_ports.expect_workers()
         with self._news_lock:
@@ -228,6 +229,8 @@ class Members:
             return ""
         if greeting.server_id == self._id:  # it has come for the TCP port, and must not undo a CONFIG SET
             self._keywords[connection] = self._settings.current(greeting.directives)
+            if POLICY in greeting.directives:
+                self._check_policy()
             return ""
         if self._is_lingering() and not greeting.is_returning and greeting.directives != self._settings.keywords:
             # The last close would have ended the old keywords, and some cannot change while a server runs.
@@ -257,7 +260,7 @@ class Members:
     def _check_policy(self) -> None:
         """After the last process the policy stays, so that the stop saves which keys were used."""
         if not self._have_all_left():
-            self._settings.end_unnamed_policy(self._present_keywords())
+            self._settings.follow_policy(self._present_keywords())
 
     def _present_keywords(self) -> list[Directives]:
         """A process may close the database and open it again before the thread of its first connection has run."""

@@ -140,12 +140,14 @@ class Settings:
         self._has_policy = self._has_policy or POLICY in wanted
         self.keep()
 
-    def end_unnamed_policy(self, present: Iterable[Directives]) -> None:
-        """Stop evicting unless one of the `present` processes has named the policy, or CONFIG SET has changed it."""
-        if self._has_policy and not any(POLICY in keywords for keywords in present):
-            self._has_policy = False
-            if self.config.value(POLICY) == _value(POLICY, self.keywords):
-                self.config.assign(POLICY, b"noeviction")
+    def follow_policy(self, present: Iterable[Directives]) -> None:
+        """Apply the policy only while one of the `present` processes names it.  That of a CONFIG SET stays."""
+        is_named = POLICY in self.keywords and any(POLICY in keywords for keywords in present)
+        if is_named and not self._has_policy:
+            self.config.assign(POLICY, _text(self.keywords[POLICY]))
+        elif self._has_policy and not is_named and self.config.value(POLICY) == _value(POLICY, self.keywords):
+            self.config.assign(POLICY, b"noeviction")
+        self._has_policy = is_named
 
     def _is_fixed(self, name: str) -> bool:
         directive = self.config.find(name)
