@@ -108,7 +108,10 @@ def _interrupted(number: int, frame: FrameType | None) -> None:
 
 
 def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None = None) -> None:
-    """Run the server until it is stopped; `new_process` creates another kind than the usual one."""
+    """Run the server until it is stopped; `new_process` creates that of a folder instead of the usual one."""
+    from miniredis.app.title import keep_title
+
+    keep_title(start.config, start.config_file, folder=start.folder if new_process else "")
     if start.config.int("cluster-local"):
         run_cluster(start)
         return
@@ -135,7 +138,7 @@ def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None 
     if pidfile:
         pidfile = os.path.abspath(pidfile)
         try:
-            Disk().replace(pidfile, b"%d\n" % os.getpid(), is_lasting=False, is_shared=True)
+            Disk().replace(pidfile, b"%d\n" % os.getpid(), is_lasting=False, is_shared=True, is_public=True)
         except OSError as problem:
             process.server.log("warning", f"Failed to write PID file {pidfile}: {problem.strerror}")
     try:

@@ -446,8 +446,13 @@ class AofFiles:
         text = manifest.format(self.config.flag("aof-checksum"))
         self._written = written = text, manifest.copy()
         has_new_names = not set(self.manifest.files()).issuperset(manifest.files())
+        known = {entry.name for entry in self.manifest.files()}
+        added = [self.path(entry.name) for entry in manifest.files() if entry.name not in known]
 
         def write() -> None:
+            for file in added:
+                self.give_rights(file)
+                self.give_rights(file + names.KEY_LIST)
             if has_new_names:  # a disk may store the manifest's name before theirs
                 self.disk.sync_folder(os.path.dirname(path))
             self.disk.replace(path, text)
@@ -456,6 +461,10 @@ class AofFiles:
                 LogOnDisk(self.disk, self._reader, path, written).state()
 
         return write
+
+    def give_rights(self, path: str) -> None:
+        """Give a new file the rights of the manifest, so that a log that was opened to a group stays so."""
+        self.disk.copy_rights(self.manifest_path(), path)
 
     def renew_spare(self) -> None:
         """At the start: another server may have written the manifest, or a kill may have left the spare behind."""

@@ -43,6 +43,7 @@ class SnapshotNote:
     def __init__(self, disk: Disk, prefix: str) -> None:
         self._disk = disk
         self.path = prefix + names.SNAPSHOT_NOTE
+        self._manifest_path = prefix + names.MANIFEST
         self._data_folder = os.path.dirname(os.path.dirname(os.path.abspath(prefix)))
 
     def is_suspended(self) -> bool:
@@ -73,6 +74,7 @@ class SnapshotNote:
         finally:
             disk.close(descriptor)
         if is_new:
+            disk.copy_rights(self._manifest_path, self.path)
             disk.sync_folder(os.path.dirname(self.path))
 
     def record(self, snapshot: str, state: bytes, log: LogOnDisk) -> None:
@@ -116,3 +118,4 @@ class SnapshotNote:
             disk.write_all(descriptor, b"".join([b" ".join(line) + b"\n" for line in lines]))
         finally:
             disk.close(descriptor)
+        disk.copy_rights(self._manifest_path, self.path)
