@@ -50,12 +50,9 @@ def test_acl_load_does_not_open_what_a_command_has_closed(
     site.run(change)
     site.run("ACL LOAD")
     assert accepted(site) == passwords
-    site.write(users=OPEN)
-    assert "ACL SETUSER default on nopass" in str(site.run("ACL LOAD"))
-    assert accepted(site) == passwords and site.run("ACL USERS") == [b"default", b"web"]
-    site.run("ACL SETUSER default on nopass")
+    site.write(users=OPEN)  # this line is explicit, so only requirepass outranks it
     site.run("ACL LOAD")
-    assert site.run("ACL USERS") == [b"default"]
+    assert accepted(site) == (passwords if "requirepass" in change else ["s3cret", "second", "any"])
 
 
 def test_a_default_user_that_has_left_the_file_stays_and_is_not_stored(site: Installation) -> None:
@@ -68,8 +65,9 @@ def test_a_default_user_that_has_left_the_file_stays_and_is_not_stored(site: Ins
     assert acl.has_unstored_changes()
 
 
-def test_acl_load_does_not_make_acl_save_copy_the_password_of_a_file(site: Installation) -> None:
-    site.write(main="requirepass-file secret\naclfile users\n", users=WEB, secret="s3cret")
+@pytest.mark.parametrize("users", [WEB, OPEN])
+def test_acl_load_does_not_make_acl_save_copy_the_password_of_a_file(site: Installation, users: str) -> None:
+    site.write(main="requirepass-file secret\naclfile users\n", users=users, secret="s3cret")
     site.start()
     site.run("ACL LOAD")
     site.run("ACL SAVE")
@@ -80,25 +78,18 @@ def test_acl_load_does_not_make_acl_save_copy_the_password_of_a_file(site: Insta
 @PASSWORDS
 @MODES
 @pytest.mark.parametrize("source", ["aclfile users\n", "include users\n", OPEN])
-def test_nopass_beside_requirepass_stops_the_start(
-    site: Installation, capsys: pytest.CaptureFixture[str], password: str, mode: list[str], source: str
-) -> None:
+def test_requirepass_outranks_nopass(site: Installation, password: str, mode: list[str], source: str) -> None:
     site.write(main=source + password, users=OPEN, secret="s3cret")
-    with pytest.raises(SystemExit):
-        site.start(*mode)
-    message = capsys.readouterr().err
-    assert "Delete that line" in message and "s3cret" not in message
-    site.write(main=source.replace(OPEN, "") + password, users="")
     site.start(*mode)
-    assert accepted(site) == ["s3cret"]
+    assert accepted(site) == ["s3cret"] and site.problems() == []
 
 
 def test_a_password_that_is_added_after_acl_save_is_not_cancelled(site: Installation) -> None:
     site.write(main="aclfile users\n", users=WEB)
     site.start()
     site.run("ACL SAVE")
-    with pytest.raises(SystemExit):
-        site.start("--requirepass", "s3cret")
+    site.start("--requirepass", "s3cret")
+    assert accepted(site) == ["s3cret"]
 
 
 def test_nopass_by_a_command_ends_requirepass(site: Installation) -> None:

@@ -47,7 +47,6 @@ def test_marks_and_line_ends_are_no_part_of_the_password(site: Installation, enc
         ("requirepass-file empty", "'empty' is empty"),
         ("requirepass-file lines", "'lines' has several lines"),
         ("requirepass word\nrequirepass-file secret", "Both requirepass and requirepass-file"),
-        ("requirepass-file secret\nuser default on nopass", "would cancel the password"),
         ("user shop on password-file=empty", "'empty' is empty"),
         ("sentinel sentinel-pass-file missing", "'missing' cannot be read"),
         ("sentinel auth-pass-file other secret", "No such master"),

@@ -113,8 +113,7 @@ class Rules:
         while len(self._spare) <= number:
             self._spare.append(MemoryServer())
         access = self._spare[number].engine.acl
-        access.set_user(b"default", [b"on", b"nopass"])  # no file may open that user
-        access.load_text(b"user default " + access.default_by_requirepass().describe())
+        access.load_text(b"")
         return access
 
     def __call__(self, data: bytes) -> None:

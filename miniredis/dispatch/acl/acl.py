@@ -4,8 +4,8 @@ Sessions of unrestricted users do not have GATE_ACL set, so their commands are n
 effect at once: the gates of its clients are updated, and clients are disconnected if their subscriptions are no longer
 allowed or their user was deleted.
 
-No file opens the default user.  A file that does not name that user leaves it as it is, and a line that would let
-clients in without a password is refused while they need one.  Only a command can remove the last password.
+No file cancels `requirepass`.  A file that does not name the user `default` leaves that user as it is.  If its line has
+`nopass`, as ACL SAVE and CONFIG REWRITE wrote before the password was set, the user keeps the password.
 """
 
 from __future__ import annotations
@@ -65,11 +65,6 @@ NO_ACCESS: Final[dict[int, bytes]] = {
     DENIED_KEY: b"No permissions to access a key",
     DENIED_CHANNEL: b"No permissions to access a channel",
 }
-OPENS_DEFAULT: Final = (
-    b"The rule nopass would cancel the password of the user default. Delete that line, or replace nopass by a "
-    b"password. To let clients in without one, remove requirepass and requirepass-file from the configuration; on a "
-    b"running server, send ACL SETUSER default on nopass first"
-)
 
 
 class AclError(Exception):
@@ -551,7 +546,6 @@ class AccessControl(Rule):
     def load_lines(self, lines: list[list[bytes]]) -> None:
         """Apply the `user` lines of a configuration file, each a name and its rules.  Raises `AclError`."""
         seen: set[bytes] = set()
-        was_closed = self.needs_authentication()
         self._has_worker_user = None
         for at, words in enumerate(lines):
             name = words[0]
@@ -573,8 +567,14 @@ class AccessControl(Rule):
                 raise AclError(
                     b"Error in declaration of user '" + name + b"'" + rule + b": " + problem.reason, at
                 ) from (problem)
-            if was_closed and self.default.is_open():
-                raise AclError(OPENS_DEFAULT, at)
+        self._keep_requirepass(self.default)
+
+    def _keep_requirepass(self, default: User) -> bool:
+        """Give a default user without a password that of `requirepass`; True if there is one."""
+        password = self._config.text("requirepass") if default.no_password else b""
+        if password:
+            apply_rules(default, [b">" + password], self.all_channels)
+        return len(password) > 0
 
     def load_text(self, text: bytes) -> None:
         """Replace the users by those of an ACL file's text.  If it has errors, raise `AclError` with all of them."""
@@ -618,9 +618,6 @@ class AccessControl(Rule):
                     b"Error in applying operation '" + problem.rule + b"': " if problem.reason == UNKNOWN else b""
                 )
                 errors.append(place + b": " + operation + problem.reason + b". ")
-                continue
-            if name == DEFAULT and user.is_open() and self.needs_authentication():
-                errors.append(place + b": " + OPENS_DEFAULT + b". ")
         if errors:
             raise AclError(
                 b"".join(errors)
@@ -628,11 +625,12 @@ class AccessControl(Rule):
             )
         # A restart would give the default user of the file, or else that of requirepass.
         at_restart = {DEFAULT: self.default_by_requirepass(), **loaded}
-        if DEFAULT not in loaded:
+        is_named = DEFAULT in loaded
+        if not is_named:
             kept = loaded[DEFAULT] = self.default.copy()
             kept.roles = [roles[role.name] for role in kept.roles if role.name in roles]
-            if DEFAULT in self._password_files:
-                files[DEFAULT] = self._password_files[DEFAULT]
+        if (not is_named or self._keep_requirepass(loaded[DEFAULT])) and DEFAULT in self._password_files:
+            files[DEFAULT] = self._password_files[DEFAULT]
         self.roles = roles
         self._replace_users(loaded)
         self._password_files = files
