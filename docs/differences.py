@@ -54,6 +54,9 @@ GENERAL = (
     "The memory of large values is freed in steps, whichever command removed them.",
     "``used_memory`` is what the server counts for data, indexes, scripts and clients, without the program itself and"
     " the buffers of replication.  ``used_memory_peak`` is sampled between commands, and can miss a short peak.",
+    "New data files have the mode 0600 and folders 0700; Redis follows the umask.  For Redis's modes, run ``chmod -R"
+    " go+rX dump.rdb appendonlydir`` once.  A configuration or ACL file that all users can read is left to its owner"
+    " when it gains a password; to share it, give it a group and the mode 0640.",
     "Log lines have Redis's form, but not always its words.",
 )
 

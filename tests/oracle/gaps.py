@@ -272,6 +272,13 @@ DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     "  With ``aof-checksum no`` it goes on, as in Redis.": "aof-load-truncated",
     "A server that stores data locks this folder, and a second one refuses to start, also with other names of files."
     "  Redis takes no lock; give each server a folder of its own.": "dir",
+    "A file that does not name the user ``default`` leaves that user as it is, and ``requirepass`` outranks ``nopass``"
+    " in a file.  Redis lets everybody in then; for that, remove ``requirepass``.  ``ACL SETUSER default nopass``"
+    " empties ``requirepass``.": "aclfile requirepass",
+    "It is on in sentinels and in the Docker image too.  ``protected-mode no`` gives the behaviour of redis-sentinel and"
+    " of Redis's image.": "protected-mode",
+    "``{title}`` is the name of the program without a path.  A child that writes a snapshot has the title of its"
+    " server.": "proc-title-template",
     "With ``disabled`` a replica keeps its old data until it has loaded the new; Redis deletes the old data first.": "repl-diskless-load",
 }
 
