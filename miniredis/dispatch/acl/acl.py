@@ -97,6 +97,8 @@ class AccessControl(Rule):
         self.file_name = b""
         #: Returns the password in a file, or raises `Refused`.
         self.read_password: Callable[[bytes], bytes] | None = None
+        #: Says why the server cannot have these users, before a change gives them to it; empty if it can.
+        self.objection: Callable[[dict[bytes, User]], str] | None = None
         #: By name, for the users that have password files.
         self._password_files: dict[bytes, FiledPasswords] = {}
         #: Local addresses whose clients need not give `requirepass`: the sockets that only a folder's owner can reach.
@@ -331,6 +333,8 @@ class AccessControl(Rule):
         known = self.users.get(name)
         changed = known.copy() if known is not None else User(name, self._commands, self.all_channels)
         apply_rules(changed, words, self.all_channels, self.roles)
+        if self.objection is not None and (objection := self.objection(self.users | {name: changed})):
+            raise RuleError(b"", objection.encode())
         self._has_worker_user = self._is_unstored = None
         if known is None:
             self.users[name] = changed
@@ -592,6 +596,8 @@ class AccessControl(Rule):
                     b"Error in applying operation '" + problem.rule + b"': " if problem.reason == UNKNOWN else b""
                 )
                 errors.append(place + b": " + operation + problem.reason + b". ")
+        if self.objection is not None and (objection := self.objection({DEFAULT: self.default} | loaded)):
+            errors.append(objection.encode() + b" ")
         if errors:
             raise AclError(
                 b"".join(errors)
