@@ -18,7 +18,7 @@
     replica_migration  a spare replica moves to a primary that has none
     messages, codec    the messages between nodes, and their encoding as lines
     binary_codec       their encoding in the binary protocol of Redis and Valkey
-    seal               signs frames with `cluster-secret`
+    seal               signs frames with `cluster-secret`; `protection`: who may be a peer without that or TLS
     bus                the connections: each is a `LineReceiver`, which reads binary frames in raw mode
     service            the port and the timers; `disk`: writes and locks `nodes.conf`; `health`: the answers to the
                        periodic check of the server

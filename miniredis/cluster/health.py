@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from miniredis.cluster.bus import protection
 from miniredis.cluster.host import RECORD_NOTE
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.ownership.record import Kind, slots_of
@@ -342,6 +343,8 @@ def _explain(node: ClusterNode) -> tuple[str, str]:
     cause = node.link_failure or "It does not answer on the bus"
     if cause == OWN_ID:
         return cause, "Stop the node that was started from the copy, and start it with an empty folder."
+    if cause == protection.NOT_LOOPBACK:
+        return cause, protection.REMEDY
     if cause == CLOSED or "cluster-secret" in cause:
         return cause, "Give both nodes the same cluster-secret and tls-cluster; the other node's log may say more."
     return cause, remedy_for(cause)

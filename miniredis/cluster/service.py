@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from operator import call
 from random import SystemRandom
 from typing import Any, Final
@@ -11,6 +12,7 @@ from twisted.application.service import Service
 from twisted.internet.error import CannotListenError
 from twisted.internet.task import LoopingCall
 
+from miniredis.cluster.bus import protection
 from miniredis.cluster.bus.bus import Bus
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.disk import NodesFile, NodesFileInUse
@@ -86,10 +88,6 @@ class ClusterService(Service):
     def _prepare(self, port: int) -> None:
         config = self.engine.config
         try:
-            config.follow(["cluster-bus-port-protected-mode", "tls-cluster"], self._check_protection)
-        except Refused as refused:
-            raise ClusterFailed(str(refused)) from refused
-        try:
             self.file.lock()
             if self.cluster is None:  # after a stop, the engine still has its node
                 self.cluster = Cluster(self.engine, self.world, self._read_file(port), port, config.int("tls-port"))
@@ -99,6 +97,11 @@ class ClusterService(Service):
             raise ClusterFailed(f"Unrecoverable error: corrupted cluster config file: {problem}") from problem
         except OSError as problem:
             raise ClusterFailed(f"Can't open {self.file.path}: {problem.strerror}") from problem
+        try:
+            config.follow([*protection.DIRECTIVES, "requirepass"], self._apply_protection)
+        except Refused as refused:
+            raise ClusterFailed(str(refused)) from refused
+        self.engine.acl.objection = partial(protection.password_refusal, config)
         participant = self.cluster.participant
         self.cluster.bus_figures = [
             ("cluster_stats_bytes_sent", lambda: self.bus.bytes_sent),
@@ -112,7 +115,7 @@ class ClusterService(Service):
         ]
         self._listen(config.int("cluster-port") or (port or config.int("tls-port")) + 10000)
         self.bus.participant = participant
-        if not self.bus.secret and not config.flag("tls-cluster"):
+        if not (self.bus.is_local or self.bus.secret or config.flag("tls-cluster")):
             self.engine.log(
                 "warning",
                 "The bus of the cluster is neither signed nor encrypted: set cluster-secret, or let only the nodes "
@@ -137,11 +140,17 @@ class ClusterService(Service):
             )
         return mended
 
-    def _check_protection(self) -> None:
-        """Raise `Refused` if the bus must authenticate its peers but does not."""
+    def _apply_protection(self) -> None:
+        """Raises `Refused` if the bus would be a way around the password, or would lose a node of the cluster."""
+        assert self.cluster is not None
         config = self.engine.config
-        if config.flag("cluster-bus-port-protected-mode") and not (self.bus.secret or config.flag("tls-cluster")):
-            raise Refused(b"cluster-bus-port-protected-mode needs tls-cluster yes or a cluster-secret")
+        refusals = [protection.password_refusal(config, self.engine.acl.users)]
+        if not self.bus.is_local:  # otherwise this change cuts no node off
+            peers = [node for node in self.cluster.view.peers() if node.ip and not node.is_in_handshake]
+            refusals += [protection.address_refusal(config, node.ip.decode("latin-1")) for node in peers]
+        if refusal := next(filter(None, refusals), ""):
+            raise Refused(refusal.encode())
+        self.bus.protect(config.text("cluster-secret"), protection.is_bus_local(config))
 
     def _apply_settings(self) -> None:
         self.bus.send_limit_bytes = self.engine.config.int("cluster-link-sendbuf-limit")

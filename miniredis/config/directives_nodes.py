@@ -219,13 +219,14 @@ CLUSTER: Final = DirectiveGroup(
             Text("text"),
             "",
             "Secret shared by all nodes, with which they sign the messages of the cluster bus.",
-            "fixed password own",
+            "password own",
         ),
         Directive(
             "cluster-bus-port-protected-mode",
             _YES_NO,
-            "no",
-            "Refuse to run a cluster bus that has neither tls-cluster nor cluster-secret.",
+            "yes",
+            "Without tls-cluster or cluster-secret, take only nodes at loopback addresses, and refuse to have a"
+            " password.",
             "recent",
         ),
         Directive(

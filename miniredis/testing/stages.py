@@ -9,12 +9,14 @@ import tempfile
 from collections.abc import Callable
 from functools import partial
 from random import Random
+from secrets import token_hex
 from typing import Any
 
 from twisted.internet.defer import Deferred
 
 from miniredis import real_time
 from miniredis.app.service import MiniRedisService
+from miniredis.cluster.bus.protection import needs_own_secret
 from miniredis.config.config import Config
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.operating_system import after_fork_in_child
@@ -30,6 +32,8 @@ HOST = "127.0.0.1"
 #: The cluster bus uses the node's port plus this.
 BUS_OFFSET = 10000
 HIGHEST_NODE_PORT = 65535 - BUS_OFFSET
+#: For the nodes of this process that need a cluster-secret and were given none.
+BUS_SECRET = token_hex().encode()
 #: The longest time that a stop waits for a script.
 LONGEST_SCRIPT_NS = 5_000_000_000
 
@@ -95,6 +99,8 @@ class ReactorStage(Stage):
                 self._opened.pop().close()
         if "bind" not in self._given:
             config.assign("bind", HOST.encode())
+        if config.flag("cluster-enabled") and "cluster-secret" not in self._given and needs_own_secret(config):
+            config.assign("cluster-secret", BUS_SECRET)
         self.disk = FullDisk()
         service = MiniRedisService(config, self.reactor, self.clock.source(), Random(self._seed), self.disk)
         service.tunes_collector = False

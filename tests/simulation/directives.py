@@ -57,6 +57,7 @@ POLICIES = """allkeys-lru allkeys-lru allkeys-lfu allkeys-lrm allkeys-random vol
 volatile-ttl volatile-random noeviction""".split()
 #: Short times, so that a run is short.
 BASE = {
+    "cluster-bus-port-protected-mode": "no",  # the machines have no loopback addresses, and not always a secret
     "repl-diskless-sync-delay": "0",
     "repl-ping-replica-period": "1",
     "repl-timeout": "5",
@@ -78,8 +79,7 @@ rename-command rdb-format client-output-buffer-limit client-query-buffer-limit""
 #: For each reason, patterns of names.
 EXCUSED = {
     "The network has only plain TCP, between fixed addresses.": """tls-* unixsocket* listen-endpoint fast-endpoint tcp-*
-        bind-source-addr cluster-announce-* replica-announce* cluster-preferred-endpoint-type metrics-* web-*
-        cluster-bus-port-protected-mode""",
+        bind-source-addr cluster-announce-* replica-announce* cluster-preferred-endpoint-type metrics-* web-*""",
     "They concern the real process, its allocator, its log file or its start.": """port-file include daemonize
         supervised
         pidfile log* syslog-* *defrag* cluster-local shutdown-on-sigint loadmodule role""",

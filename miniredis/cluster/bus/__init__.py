@@ -20,5 +20,5 @@ identity and ignores them otherwise, unless they say MEET.
 
 With `cluster-secret` every connection begins with a nonce from each side.  Every frame is numbered and signed
 (HMAC-SHA256) with a key derived from the secret, both nonces and the direction, so a frame counts once, in its place,
-on its connection.  With neither a secret nor TLS the server logs a warning: let only the nodes reach the port.
+on its connection.  protection.py has the rules for a bus with neither a secret nor TLS.
 """

@@ -27,6 +27,7 @@ from miniredis.cluster.bus.binary_codec import (
     decode,
 )
 from miniredis.cluster.bus.codec import BadFrame, Decoder, encode, holds_all, sender_of
+from miniredis.cluster.bus.protection import NOT_LOOPBACK, REMEDY, is_loopback
 from miniredis.cluster.bus.seal import HELLO, NONCE_BYTES, NotAuthentic, Seal
 from miniredis.cluster.protocol.messages import MAX_PUBLISHED, Message, Position, Publish
 from miniredis.cluster.protocol.node import ClusterNode, Link
@@ -132,7 +133,7 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         self.seal: Seal | None = None
         self.decoder = Decoder()
         self.dialect = UNKNOWN
-        self.writes_lines = bool(bus.secret) or (link.node is not None and link.node.reads_lines_only)
+        self.writes_lines = link.node is not None and link.node.reads_lines_only
         self.reads_binary = not self.writes_lines
         self.has_received = False
         #: Why we have refused a frame and closed the connection.
@@ -145,10 +146,16 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         link = self.link
         link.peer_ip = self.transport.getPeer().host.encode()
         link.local_ip = self.transport.getHost().host.encode()
+        if not self.bus.takes(peer := link.peer_ip.decode()):
+            self.bus.refused += 1
+            self.bus.problems.enter(PEER_REFUSED, peer, NOT_LOOPBACK, REMEDY)
+            self.drop()
+            return
         self.bus.protocols[self] = None
         if link.node is not None:
             link.node.has_accepted = True
         if self.bus.secret:
+            self.writes_lines, self.reads_binary = True, False
             self.seal = Seal(self.bus.secret, token_bytes(NONCE_BYTES), link.node is not None)
             self.sendLine(self.seal.hello())  # type: ignore[no-untyped-call]
         else:
@@ -325,6 +332,8 @@ class Bus:
     def __init__(self, reactor: Any, secret: bytes, now_ms: Callable[[], int], problems: Problems) -> None:
         self.reactor = reactor
         self.secret = secret
+        #: Whether all peers must have loopback addresses (protection.py).
+        self.is_local = False
         self.now_ms = now_ms
         self.problems = problems
         #: Unix time, which binary frames contain.
@@ -356,10 +365,25 @@ class Bus:
         self._is_stopped = False
         self._ports.append(listen_among(self.reactor, Listening(self), interface, port, addresses))
 
+    def protect(self, secret: bytes, is_local: bool) -> None:
+        """Apply these settings, also to the open links."""
+        has_new_secret = secret != self.secret
+        self.secret, self.is_local = secret, is_local
+        for protocol in list(self.protocols):
+            if has_new_secret or not self.takes(protocol.link.peer_ip.decode()):
+                protocol.transport.loseConnection()
+
+    def takes(self, host: str) -> bool:
+        return not self.is_local or is_loopback(host)
+
     def connect(self, node: ClusterNode, timeout_s: float) -> Link | None:
+        if not self.takes(node.ip.decode()):
+            node.link_failure = NOT_LOOPBACK
+            return None
         link = BusLink(self, node, self.now_ms())
         protocol = BusProtocol(self, link)
-        protocol.connect(self.reactor, node.ip.decode(), node.bus_port, timeout_s, self.wrap, self.source_address)
+        source = self.source_address if self.takes(self.source_address) else ""  # the peer would refuse another one
+        protocol.connect(self.reactor, node.ip.decode(), node.bus_port, timeout_s, self.wrap, source)
         return link
 
     def renew_links(self) -> None:

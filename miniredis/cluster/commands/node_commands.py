@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 from typing import Final
 
+from miniredis.cluster.bus.protection import address_refusal
 from miniredis.cluster.commands.arguments import cluster_of, node_argument, port_argument
 from miniredis.cluster.protocol.node import MEET
 from miniredis.commands.arguments import parse_int
@@ -42,6 +43,8 @@ def meet(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Invalid node address specified: %s:%s" % (argv[2], argv[3])) from None
     if not 0 < port < 65536 or not 0 < bus_port < 65536:
         raise error(b"Invalid node address specified: %s:%s" % (argv[2], argv[3]))
+    if refusal := address_refusal(engine_of(ctx).config, str(address)):
+        raise error(refusal.encode())
     cluster.participant.membership.start_handshake(str(address).encode(), port, bus_port, MEET)
     return OK
 

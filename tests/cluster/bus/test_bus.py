@@ -20,7 +20,7 @@ from miniredis.cluster.bus.codec import BadFrame, encode
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.protocol.messages import Gossip, Header, Message, Ping, PingKind, Publish
 from miniredis.cluster.service import ClusterFailed, ClusterService
-from miniredis.config.config import Config, SetFailed
+from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.executor import Engine
@@ -88,8 +88,7 @@ def test_nodes_with_equal_secrets_or_without_one_meet(wires: Wires, tmp_path: Pa
     first, second = pair(wires, tmp_path, secret, secret)
     assert len(first.cluster.view.nodes) == len(second.cluster.view.nodes) == 2
     assert first.cluster.view.myself.ip == b"127.0.0.1"
-    warned = sum("neither signed nor encrypted" in line for line in first.logged)
-    assert warned == (0 if secret else 1)
+    assert not any("neither signed nor encrypted" in line for line in first.logged)
 
 
 @pytest.mark.parametrize(("first", "second"), [("one", "two"), ("one", ""), ("", "two")])
@@ -100,13 +99,9 @@ def test_nodes_with_different_secrets_do_not_meet(wires: Wires, tmp_path: Path, 
     assert servers[0].edge.bus.refused + servers[1].edge.bus.refused > 0
 
 
-def test_protected_mode_refuses_a_bus_that_anybody_can_join(wires: Wires, tmp_path: Path) -> None:
-    with pytest.raises(ClusterFailed, match="needs tls-cluster yes or a cluster-secret"):
-        Server(wires, 7001, tmp_path, cluster_bus_port_protected_mode="yes").start()
-    Server(wires, 7002, tmp_path, cluster_bus_port_protected_mode="yes", cluster_secret="ours").start()
-    config = Server(wires, 7003, tmp_path).start().engine.config
-    with pytest.raises(SetFailed, match="needs tls-cluster yes or a cluster-secret"):
-        config.set_many([(b"cluster-bus-port-protected-mode", b"yes")])
+def test_a_bus_that_anybody_can_join_is_logged(wires: Wires, tmp_path: Path) -> None:
+    server = Server(wires, 7001, tmp_path, cluster_bus_port_protected_mode="no").start()
+    assert sum("neither signed nor encrypted" in line for line in server.logged) == 1
 
 
 class Stranger:

@@ -25,7 +25,8 @@ class HostedNode(NodeProcess):
     def __init__(self, networks: Networks, number: int, reference: str) -> None:
         self.networks = networks
         self.number = number
-        super().__init__(host=networks.host(number), prefix=networks.prefix(number), reference=reference)
+        words = () if reference else ("--cluster-bus-port-protected-mode", "no")
+        super().__init__(*words, host=networks.host(number), prefix=networks.prefix(number), reference=reference)
 
     def connect(self) -> SocketConnection:
         return self.networks.connect(self.number, self.host, self.port)

@@ -19,7 +19,7 @@ def total(reply: str) -> int:
 
 def test_a_replica_answers_for_its_shard(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("REDISCLI_AUTH", PASSWORD)
-    secured = ["--requirepass", PASSWORD, "--masterauth", PASSWORD]
+    secured = ["--requirepass", PASSWORD, "--masterauth", PASSWORD, "--cluster-secret", "of the nodes"]
     with Nodes([NodeProcess(*secured) for _ in range(6)], 1) as nodes:
         first, second, *_ = nodes.processes
         assert first.cli("FT.CREATE", "i", "PREFIX", "1", "d:", "SCHEMA", "n", "NUMERIC", "SORTABLE") == "OK\n"
