@@ -69,8 +69,8 @@ def _drop_checked_blocks(value: object, key: bytes) -> None:
         value.set_parts([first, *stubs, stub_for(Page(PageSource(), 0), blocks, 0, len(blocks)), last], key)
 
 
-def check_rdb(path: str, disk: Disk | None = None) -> RdbReport:
-    """Read a whole file.  Raises FormatError with the offset of damage, or OSError.
+def check_rdb(path: str, disk: Disk | None = None, on_key: Callable[[bytes], None] | None = None) -> RdbReport:
+    """Read a whole file, and tell `on_key` each key.  Raises FormatError with the offset of damage, or OSError.
 
     Bytes after the end are ignored: they may be the commands of an append-only file.
     """
@@ -91,6 +91,8 @@ def check_rdb(path: str, disk: Disk | None = None) -> RdbReport:
                 else:
                     reader.finish()
             elif event == rdb_file.KEY:
+                if on_key is not None:
+                    on_key(reader.key)
                 report.keys += 1
                 report.databases = max(report.databases, reader.db + 1)
                 report.expiring += reader.expiry_ms >= 0
