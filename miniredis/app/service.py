@@ -34,6 +34,8 @@ from miniredis.app.steady_reactor import SteadyReactor, follows_wall_clock
 from miniredis.app.users import check_default_password
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
+from miniredis.config.reader import ConfigError
+from miniredis.data_folder.cluster_backup import refusal_as_database
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.file_claim import FileClaim
 from miniredis.dispatch.acl.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
@@ -94,6 +96,8 @@ class MiniRedisService(OrderedService):
         source = source or TimeSource(
             _read_wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep, real_time.clock.thread_time_ns
         )
+        if cause := refusal_as_database(config.string("dir")):
+            raise ConfigError("", 0, b"", os.fsencode(f"Cannot serve {config.string('dir')}: {cause}"))
         read_password_files(config)
         notes = [] if config.sentinel else follow_folder(config, disk)
         engine = build_engine(config, source, random or SystemRandom(), self.log)

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from miniredis.data_folder import names
+from miniredis.data_folder.cluster_backup import refusal_as_database
 from miniredis.data_folder.folder import Directives, Folder
 from miniredis.data_folder.found_data import DataFiles
 from miniredis.data_folder.settings import DamagedSettings, read_settings
@@ -151,6 +152,8 @@ def argument_of(given: str, directives: Directives | None = None) -> Argument:
     if not os.path.isdir(path):
         is_host = _HOST_NAME.fullmatch(given) is not None and not os.path.exists(path)
         return Argument(Kind.NOTHING, given, path=path, is_ambiguous=is_host)
+    if refusal := refusal_as_database(path):
+        raise ArgumentError(f"cannot use {given}: {refusal}")
     folder, files = Folder(path), _data_files(path, directives or {})
     if folder.is_served():
         return Argument(Kind.LIVE, given, path=path)

@@ -12,6 +12,7 @@ from contextlib import suppress
 from tempfile import mkdtemp
 from typing import Final
 
+from miniredis.data_folder.cluster_backup import refusal_as_database
 from miniredis.data_folder.copying import has_broken_link
 from miniredis.data_folder.folder import Directives, Folder, Purpose
 from miniredis.embedded.copies import copy_data, names_with_data
@@ -52,6 +53,8 @@ def name_of(path: str | os.PathLike[str]) -> str:
 
 def join(handle: Handle, name: str, directives: Directives, readonly: bool) -> None:
     """Open the database that `name_of` has named.  Raises `OpenError`."""
+    if name != MEMORY and (refusal := refusal_as_database(name)):
+        raise OpenError(name, refusal)
     if name != MEMORY and not readonly:
         folder = Folder(name)
         handle.join(folder, folder.purpose(), directives)
