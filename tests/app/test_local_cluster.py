@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -185,7 +186,9 @@ class NotingReactor(Clock):
             process.status = 1
         self.advance(POLL_S)
 
-    def callWhenRunning(self, call: Any) -> None: ...
+    def callWhenRunning(self, call: Any, *arguments: object) -> None:
+        if arguments:  # not the one that takes the signals of this process
+            call(*arguments)
 
     def connectTCP(self, host: str, port: int, factory: Any, timeout: float, bindAddress: Any) -> None:
         self.callLater(0, factory.clientConnectionFailed, None, Failure(NotConnected()))
@@ -194,8 +197,10 @@ class NotingReactor(Clock):
         self.stopped += 1
 
 
-def local(monkeypatch: pytest.MonkeyPatch, folder: Path, has_dir: bool = True) -> tuple[LocalCluster, NotingReactor]:
-    config = config_of(b"dir ./" * has_dir)
+def local(
+    monkeypatch: pytest.MonkeyPatch, folder: Path, has_dir: bool = True, lines: bytes = b""
+) -> tuple[LocalCluster, NotingReactor]:
+    config = config_of(b"dir ./\n" * has_dir + lines)
     config.assign("cluster-local", b"4")
     config.assign("port", b"8000")
     config.assign("dir", os.fsencode(folder))
@@ -270,17 +275,111 @@ def store_nodes(folder: Path, clusters: list[range]) -> None:
 @pytest.mark.parametrize("has_dir", [True, False])
 def test_all_stored_nodes_of_the_cluster_are_started(monkeypatch, tmp_path, has_dir):
     store_nodes(tmp_path, [range(8000, 8006), range(8006, 8009)])
-    monkeypatch.setenv("PWD", str(tmp_path if has_dir else tmp_path.parent))
     parent, reactor = local(monkeypatch, tmp_path, has_dir)
     parent.startService()
     assert [Path(each.args[3]).parent for each in reactor.spawned] == [tmp_path / str(n) for n in range(8000, 8006)]
     assert parent.ports()[-1] == 8005
 
 
-@pytest.mark.parametrize("shell_folder", [".", ".."])
-def test_the_temporary_folder_is_deleted_with_the_cluster(monkeypatch, tmp_path, shell_folder):
-    monkeypatch.setenv("PWD", str(tmp_path / shell_folder))
-    parent, reactor = local(monkeypatch, tmp_path, has_dir=False)
+@pytest.mark.parametrize("lines", [b"", b"appendonly no", b'save ""\nappendonly yes'])
+def test_nodes_that_store_data_keep_it_without_a_dir(monkeypatch, tmp_path, lines):
+    parent, reactor = local(monkeypatch, tmp_path, has_dir=False, lines=lines)
+    parent.startService()
+    parent.stopService()
+    reactor.end(*reactor.spawned)
+    assert sorted(os.listdir(tmp_path)) == ["8000", "8001", "8002", "8003"]
+
+
+@pytest.mark.parametrize("lines", [b"", b"appendonly no", b"appendonly yes", b'save ""', b'save ""\nappendonly yes'])
+def test_nodes_get_each_choice_of_persistence_and_no_default(lines):
+    ours = config_of(lines)
+    theirs = config_of(node_config(ours))
+    assert theirs.chosen == ours.chosen
+    assert (theirs.flag("appendonly"), theirs.save_points()) == (ours.flag("appendonly"), ours.save_points())
+
+
+def test_nodes_get_several_save_points():
+    assert config_of(node_config(config_of(b"save 1 2\nsave 3 4"))).save_points() == [(1, 2), (3, 4)]
+
+
+@pytest.mark.parametrize(
+    ("lines", "is_made"),
+    [
+        (b"", False),
+        (b"bind 127.0.0.1 10.0.0.1", False),
+        (b"requirepass a", True),
+        (b"user default on >a ~* +@all", True),
+        (b"aclfile users.acl", True),
+        (b"bind 10.0.0.1 127.0.0.1", True),
+        (b"cluster-announce-ip 10.0.0.1", True),
+        (b"requirepass a\ncluster-secret b", False),
+        (b"requirepass a\ntls-cluster yes", False),
+        (b"requirepass a\ncluster-bus-port-protected-mode no", False),
+    ],
+)
+def test_nodes_that_need_a_secret_get_one_that_lasts(monkeypatch, tmp_path, lines, is_made):
+    secrets = set()
+    for _ in range(2):
+        local(monkeypatch, tmp_path, lines=lines)[0].startService()
+        paths = {config_of(path.read_bytes()).string("cluster-secret-file") for path in tmp_path.glob("*/node.conf")}
+        assert paths == {str(tmp_path / "8000" / "cluster-secret") * is_made}
+        secrets |= {path.read_text() for path in tmp_path.glob("*/cluster-secret")}
+    assert [len(each) > 32 for each in secrets] == [True] * is_made
+
+
+@pytest.mark.skipif(os.name == "nt", reason="Windows has no modes")
+def test_only_the_owner_reads_the_passwords_of_the_nodes(monkeypatch, tmp_path):
+    (tmp_path / "8001").mkdir(0o700)
+    (tmp_path / "8001" / "node.conf").touch()
+    (tmp_path / "8001" / "node.conf").chmod(0o644)  # as an earlier release has left it
+    local(monkeypatch, tmp_path, lines=b"requirepass a")[0].startService()
+    for pattern, mode in ("*", 0o700), ("*/node.conf", 0o600), ("*/cluster-secret", 0o600):
+        assert {path.stat().st_mode & 0o777 for path in tmp_path.glob(pattern)} == {mode}
+
+
+def test_a_dir_that_cannot_have_the_folders_is_named(monkeypatch, tmp_path):
+    (tmp_path / "8002").touch()
+    parent, reactor = local(monkeypatch, tmp_path)
+    said = noted(parent, monkeypatch)
+    parent.startService()
+    assert (reactor.spawned, parent.has_failed) == ([], True)
+    assert said[-1].endswith("8002. Give another --dir")
+
+
+def store_shards(folder: Path, count: int, view: str = "id :0@0 myself,master\nvars\n") -> list[Path]:
+    shards = [folder / f"shard-{number + 1}-of-{count}" for number in range(count)]
+    for shard in shards:
+        shard.mkdir()
+        (shard / "nodes.conf").write_text(view)
+    return shards
+
+
+@pytest.mark.parametrize(("count", "replicas"), [(3, ["8003"]), (5, [])])
+def test_each_shard_of_a_backup_gets_a_node(monkeypatch, tmp_path, count, replicas):
+    shards = store_shards(tmp_path, count)
+    parent, reactor = local(monkeypatch, tmp_path)
+    parent.startService()
+    assert [Path(each.args[3]).parent for each in reactor.spawned] == shards + [tmp_path / each for each in replicas]
+
+
+def test_a_backup_that_lacks_a_shard_is_not_started(monkeypatch, tmp_path):
+    shutil.rmtree(store_shards(tmp_path, 3)[2])
+    parent, reactor = local(monkeypatch, tmp_path)
+    said = noted(parent, monkeypatch)
+    parent.startService()
+    assert not reactor.spawned and "shard-3-of-3 is missing" in said[-1]
+
+
+def test_a_restored_cluster_is_not_started_on_other_ports(monkeypatch, tmp_path):
+    store_shards(tmp_path, 2, "a :9000@19000 myself,master\nb :9001@19001 master\nvars\n")
+    parent, reactor = local(monkeypatch, tmp_path)
+    said = noted(parent, monkeypatch)
+    parent.startService()
+    assert not reactor.spawned and "Give the --port of that run" in said[-1]
+
+
+def test_the_temporary_folder_is_deleted_with_the_cluster(monkeypatch, tmp_path):
+    parent, reactor = local(monkeypatch, tmp_path, has_dir=False, lines=b'save ""')
     parent.startService()
     folder = Path(reactor.spawned[0].args[3]).parent.parent
     assert folder != tmp_path

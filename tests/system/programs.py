@@ -6,6 +6,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from oracle.servers import die_with_parent
 from system.conftest import program
@@ -32,7 +33,8 @@ def running(*command: str, **options: object) -> Iterator[subprocess.Popen[str]]
 @contextmanager
 def local_cluster(*words: str) -> Iterator[str]:
     """miniredis-cluster, which must end well; yields the line by which it says that it is ready."""
-    with running(program("miniredis-cluster"), *words, stderr=subprocess.STDOUT, preexec_fn=die_with_parent) as parent:
+    options = {"stderr": subprocess.STDOUT, "preexec_fn": die_with_parent}
+    with TemporaryDirectory() as folder, running(program("miniredis-cluster"), *words, cwd=folder, **options) as parent:
         yield next(line for line in parent.stdout if "The cluster is ready" in line)
         parent.send_signal(signal.SIGTERM)
         assert parent.wait(30) == 0

@@ -86,11 +86,13 @@ class Forming:
             raise
 
     @inlineCallbacks
-    def run(self, was_interrupted: bool = False) -> Any:
+    def run(self, was_interrupted: bool = False, restored: int = 0) -> Any:
         """Create the cluster and wait until all nodes report it as ok; call `reach` first.
 
-        Nodes that already form a cluster are not changed, unless that forming `was_interrupted`.
+        Nodes that already form a cluster are not changed, unless that forming `was_interrupted`.  The first `restored`
+        nodes have their slots from a backup, and all others become replicas.
         """
+        primaries = restored or count_primaries(len(self.ports))
         try:
             new, count = [], 0
             for number, port in enumerate(self.ports):
@@ -99,9 +101,9 @@ class Forming:
                 # A node with slots lists them after the word `connected`.
                 if known.count(b"\n") == 1 and known.endswith(b"connected\n"):
                     new.append(port)
-            if new == self.ports or was_interrupted:
-                yield self._meet(new)
-                yield self._follow()
+            if (count == 1 and new == self.ports[restored:]) or was_interrupted:
+                yield self._meet(new, primaries)
+                yield self._follow(primaries)
             elif count < len(self.ports):
                 raise FormingFailed(f"dir has a cluster of {count} already. Give that number, or an empty folder")
             elif new:
@@ -119,9 +121,8 @@ class Forming:
             target.close()
 
     @inlineCallbacks
-    def _meet(self, new: list[int]) -> Any:
+    def _meet(self, new: list[int], primaries: int) -> Any:
         """Give slots to the nodes on the `new` ports, which have none and know no other, and let all nodes meet."""
-        primaries = count_primaries(len(self.ports))
         share = SLOTS / primaries
         bus_port = [b"%d" % self.access.bus_port] if self.access.bus_port else []
         for number, port in enumerate(self.ports):
@@ -137,8 +138,7 @@ class Forming:
             yield self._until(number, b"NODES", b"\n", len(self.ports))
 
     @inlineCallbacks
-    def _follow(self) -> Any:
-        primaries = count_primaries(len(self.ports))
+    def _follow(self, primaries: int) -> Any:
         for number in range(primaries, len(self.ports)):
             primary = yield self.ask(number % primaries, b"CLUSTER", b"MYID")
             yield self._until(number, b"NODES", primary + b" ", 1)

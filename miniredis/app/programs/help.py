@@ -86,7 +86,8 @@ From six nodes on, each primary has a replica. Ctrl-C stops all nodes.
       Port of the first node; the others use the next ones. The cluster bus uses the same ports plus 10000.
       --tls-port, --cluster-port, --metrics-port and --web-port count up in the same way.
   --dir path
-      Keep the nodes' files in this folder; without it they are deleted at the end.
+      Where each node has its folder; by default here. It may be a copy of a cluster's backup.
+      With --save "" and no --dir, the nodes leave no files.
 
 All other directives apply to each node; miniredis-server --help all lists them:
 

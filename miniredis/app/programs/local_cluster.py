@@ -1,12 +1,14 @@
 """`--cluster-local N` and miniredis-cluster: runs a test cluster on this machine, which stops with its parent process.
 
-Each node is a process with a folder of its own: in `dir` if that is set, otherwise in a temporary folder that is
-deleted at the end.
+Each node is a process with a folder of its own in `dir`, which is named after its port.  If `dir` is the backup of a
+cluster, the first nodes run in the folders of its shards instead.  Nodes that store no data and were given no `dir`
+get a temporary folder, which is deleted at the end.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import sys
 import tempfile
@@ -16,6 +18,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import count, takewhile
 from pathlib import Path
+from secrets import token_hex
 from typing import Any, Final
 
 from twisted.application.service import Service
@@ -31,14 +34,19 @@ from miniredis.app.process import ENDS_UNSAVED, TRY_AGAIN, open_log_file
 from miniredis.app.programs.cluster_forming import ANSWER_S, Access, Forming, FormingFailed
 from miniredis.app.programs.options import Start, fatal, find_files
 from miniredis.app.users import user_lines
+from miniredis.cluster.bus.protection import needs_own_secret
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
 from miniredis.config.directive import FROM_FILE
 from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite, written_line
 from miniredis.config.values import Refused
+from miniredis.data_folder.cluster_backup import shard_folders
+from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.acl.filed_passwords import PASSWORD_FILE
+from miniredis.embedded.errors import cause_of
 from miniredis.modules.files import is_file_name
+from miniredis.operating_system.sharing import make_private_folder
 
 FIRST_PORT: Final = 30001
 #: A node that is told to stop is killed after this time, unless it is writing a snapshot.  A node whose folder is kept
@@ -48,6 +56,7 @@ KILL_AFTER_S: Final = 10.0
 POLL_S: Final = 0.05
 REPEAT_S: Final = 0.5
 START_TRIES: Final = 600
+NODE_FILE: Final = "node.conf"
 #: The log file of a node in its folder, and how many of its last lines are shown when the node exits.
 LOG: Final = "log"
 LAST_LINES: Final = 10
@@ -55,11 +64,15 @@ LAST_LINES: Final = 10
 PORT_FILE: Final = "port"
 #: This file is in the folder of the first node until a new cluster is complete.  It has the number of the nodes.
 FORMING_FILE: Final = "forming"
+#: The cluster-secret that the parent has made, if the nodes need one.  It is in the folder of the first node, too.
+SECRET_FILE: Final = "cluster-secret"
 RUN_NODE: Final = "from miniredis.app.main import run_node; run_node()"
 #: Directives that the nodes do not get; the lines of an `include` are part of the configuration already.
 OF_PARENT: Final = (
     "cluster-local", "port", "dir", "daemonize", "pidfile", "port-file", "logfile", "supervised", "include"
 )  # fmt: skip
+#: The default of one of these depends on the other, so a choice is passed on even if it equals the usual default.
+PERSISTENCE: Final = ("appendonly", "save")
 #: Files that all nodes read.  Other relative paths, such as `unixsocket`, are in the folder of each node.
 SHARED_FILES: Final = (
     "aclfile", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file",
@@ -75,7 +88,7 @@ def node_config(config: Config) -> bytes:
     folder = config.text("dir")
     for directive in config.directives():
         name = directive.name
-        if config.is_default(name) or name in OF_PARENT or name in config.passwords_from_files:
+        if config.is_default(name) or name in (*OF_PARENT, *PERSISTENCE, *config.passwords_from_files):
             continue
         if name == "loadmodule":
             theirs.assign_lines(name, [[_module_path(folder, path), *words] for path, *words in config.lines(name)])
@@ -93,8 +106,9 @@ def node_config(config: Config) -> bytes:
             theirs.assign("masterauth-file", os.path.join(folder, rule.removeprefix(PASSWORD_FILE)))
         else:
             theirs.assign("masterauth", rule[1:])
-    of_modules = [written_line(line.name, line.words) + b"\n" for line in config.unclaimed]
-    return rewrite(b"", theirs, find_files) + b"".join(of_modules)
+    lines = [written_line(name, [config.render(name)]) for name in PERSISTENCE if name in config.chosen]
+    lines += [written_line(line.name, line.words) for line in config.unclaimed]
+    return rewrite(b"", theirs, find_files) + b"".join(line + b"\n" for line in lines)
 
 
 def _module_path(folder: bytes, path: bytes) -> bytes:
@@ -131,6 +145,11 @@ def access_of(config: Config) -> Access:
     login = [password] if password else [config.text("masteruser"), config.text("masterauth")]
     renamed = {old.upper(): new for old, new in config.lines("rename-command") if new}
     return Access([word for word in login if word], renamed, config.int("cluster-port"))
+
+
+def _knows_others(view: bytes) -> bool:
+    """Whether a nodes.conf has more than the line of its node and that of the epochs."""
+    return len(view.splitlines()) > 2
 
 
 class NodeProcess:
@@ -185,7 +204,6 @@ class LocalCluster(Service):
     def __init__(self, start: Start, reactor: Any) -> None:
         self.config = start.config
         self.reactor = reactor
-        self._began_in = start.folder
         self._launcher = start.launcher
         self.log = ServerLog(self.config, open_log_file(start.log_path), lambda: "M")
         self._log = Logger(namespace="miniredis")
@@ -196,6 +214,8 @@ class LocalCluster(Service):
         self.has_failed = False
         self._stopping = False
         self._temporary = ""
+        #: The folders of the shards, if `dir` is the backup of a cluster.
+        self._shards = shard_folders(self.config.string("dir"))
 
     def log_line(self, text: str, level: str = "notice") -> None:
         kind = LogLevel.warn if level == "warning" else LogLevel.info
@@ -203,7 +223,13 @@ class LocalCluster(Service):
 
     def ports(self) -> list[int]:
         first = FIRST_PORT if self.config.is_default("port") else self.config.int("port")
-        return [first + number for number in range(len(self.nodes) or self.config.int("cluster-local"))]
+        wanted = max(self.config.int("cluster-local"), len(self._shards))
+        return [first + number for number in range(len(self.nodes) or wanted)]
+
+    def _folder_of(self, port: int) -> str:
+        number = port - self.ports()[0]
+        name = self._shards[number] if number < len(self._shards) else str(port)
+        return os.path.join(self._temporary or self.config.string("dir"), name)
 
     def setServiceParent(self, parent: Any) -> None:
         self.log.serve(parent)
@@ -222,30 +248,54 @@ class LocalCluster(Service):
         elif more := self._stored_partners(ports[-1]):
             self.log_line(f"The cluster in {folder} has {len(more)} more nodes, which are started too", "warning")
             ports += more
-        text, is_new = node_config(self.config), not self._temporary and not any(map(self._stored_view, ports))
+        try:
+            self._check_shards()
+            self._prepare_folders(ports)
+        except (FormingFailed, OSError) as problem:
+            why = f"{cause_of(problem)}. Give another --dir" if isinstance(problem, OSError) else str(problem)
+            self.reactor.callWhenRunning(self._give_up, why)
+            return
         for port in ports:
-            self._start_node(port, os.path.join(folder, str(port)), text)
-        if is_new:
-            self._forming_file().write_text(str(len(ports)))
+            self._start_node(port, self._folder_of(port))
         self.log_line(f"Starting {len(self.nodes)} nodes in {folder}")
         self._poll_nodes()
         self._try_to_reach(START_TRIES)
 
+    def _check_shards(self) -> None:
+        """Raises `FormingFailed` if the shards of a backup cannot form their cluster on these ports."""
+        for name, port in zip(self._shards, self.ports(), strict=False):
+            if not (view := self._stored_view(port)):
+                raise FormingFailed(f"{name} is missing in dir, or has no cluster-config-file. Copy the backup again")
+            if _knows_others(view) and not re.search(rb":%d@\S+ myself" % port, view):
+                raise FormingFailed(f"{name} has run on another port than {port}. Give the --port of that run")
+
+    def _prepare_folders(self, ports: list[int]) -> None:
+        """Give each node a private folder with its configuration, which may have passwords.  Raises `OSError`."""
+        folders, views = list(map(self._folder_of, ports)), list(map(self._stored_view, ports))
+        for folder in folders:
+            if not os.path.isdir(folder):
+                make_private_folder(folder, trusts_mount=True)
+        text, disk = node_config(self.config), Disk()
+        if needs_own_secret(self.config):
+            if not os.path.exists(path := os.path.abspath(os.path.join(folders[0], SECRET_FILE))):
+                disk.replace(path, f"{token_hex()}\n".encode(), is_private=True)
+            text += written_line("cluster-secret-file", [os.fsencode(path)]) + b"\n"
+        for folder in folders:
+            disk.replace(os.path.join(folder, NODE_FILE), text, is_private=True)
+        if not any(map(_knows_others, views)) and not any(views[len(self._shards) :]):
+            self._forming_file().write_text(str(len(ports)))
+
     def _forming_file(self) -> Path:
-        return Path(self.nodes[0].folder, FORMING_FILE)
+        return Path(self._folder_of(self.ports()[0]), FORMING_FILE)
 
     def _needs_temporary_folder(self) -> bool:
-        if any(line.name == "dir" for line in self.config.loaded_lines):
-            return False
-        # A program that starts us in another folder than its own PWD may have a cluster there.
-        is_moved = os.path.realpath(os.environ.get("PWD", self._began_in)) != os.path.realpath(
-            self.config.string("dir")
-        )
-        return not (is_moved and self._stored_view(self.ports()[0]))
+        config = self.config
+        stores_data = config.save_points() or ("appendonly" in config.chosen and config.flag("appendonly"))
+        return not (stores_data or self._shards or any(line.name == "dir" for line in config.loaded_lines))
 
     def _stored_view(self, port: int) -> bytes:
         """The nodes that the node on this port knew when it last ran; empty if it never did."""
-        path = os.path.join(self.config.string("dir"), str(port), self.config.string("cluster-config-file"))
+        path = os.path.join(self._folder_of(port), self.config.string("cluster-config-file"))
         with suppress(OSError), open(path, "rb") as file:
             return file.read()
         return b""
@@ -255,11 +305,8 @@ class LocalCluster(Service):
         own = next((line.split()[0] for line in self._stored_view(port).splitlines() if b"myself" in line), b"")
         return list(takewhile(lambda other: own in self._stored_view(other), count(port + 1))) if own else []
 
-    def _start_node(self, port: int, folder: str, text: bytes) -> None:
-        os.makedirs(folder, exist_ok=True)
-        path = os.path.join(folder, "node.conf")
-        with open(path, "wb") as file:
-            file.write(text)
+    def _start_node(self, port: int, folder: str) -> None:
+        path = os.path.join(folder, NODE_FILE)
         words = [path, "--port", str(port), "--cluster-enabled", "yes", "--dir", folder, "--logfile", LOG]
         with suppress(FileNotFoundError):
             os.unlink(os.path.join(folder, PORT_FILE))
@@ -305,7 +352,7 @@ class LocalCluster(Service):
     def _form(self, forming: Forming) -> None:
         if not self._stopping:
             note = self._forming_file()
-            formed = forming.run(was_interrupted=note.exists() and note.read_text() == str(len(self.nodes)))
+            formed = forming.run(note.exists() and note.read_text() == str(len(self.nodes)), len(self._shards))
             formed.addCallbacks(self._formed, lambda failure: self._give_up(failure.getErrorMessage()))
 
     def _formed(self, _: None) -> None:

@@ -268,12 +268,12 @@ def test_one_command_brings_up_a_cluster() -> None:
             SocketConnection(("127.0.0.1", port + number))
 
 
-def test_a_node_that_cannot_start_is_told_with_its_reason() -> None:
+def test_a_node_that_cannot_start_is_told_with_its_reason(tmp_path: Path) -> None:
     port = free_node_ports(3)
     with socket.create_server(("127.0.0.1", port + 10_001)):
         done = subprocess.run(
             [program("miniredis-cluster"), "3", "--port", str(port), "--bind", "127.0.0.1"],
-            capture_output=True, text=True, timeout=60, check=False,
+            capture_output=True, text=True, timeout=60, check=False, cwd=tmp_path,
         )  # fmt: skip
     assert done.returncode == 1
     assert f"Failed listening on port {port + 10_001}" in done.stdout
