@@ -1,5 +1,7 @@
-# A cluster of six nodes, three primaries with a replica each: docker compose -f deploy/compose-cluster.yaml up
-# From the host: redis-cli -c -h 172.30.7.11
+# A cluster of six nodes, three primaries with a replica each. Clients need the password, and nodes the cluster's secret,
+# a long random word such as that of `openssl rand -hex 32`:
+#   REDIS_PASSWORD=... CLUSTER_SECRET=... docker compose -f deploy/compose-cluster.yaml up
+# From the host: REDISCLI_AUTH=... redis-cli -c -h 172.30.7.11
 name: miniredis-cluster
 
 x-node: &node
@@ -7,17 +9,22 @@ x-node: &node
   image: miniredis
   pull_policy: never
   restart: unless-stopped
+  secrets:
+    - password
+    - cluster-secret
   command:
     - --dir
     - /data
-    - --protected-mode
-    - "no"
+    - --requirepass-file
+    - /run/secrets/password
+    - --masterauth-file
+    - /run/secrets/password
+    - --cluster-secret-file
+    - /run/secrets/cluster-secret
     - --cluster-enabled
     - "yes"
     - --cluster-node-timeout
     - "5000"
-    - --appendonly
-    - "yes"
 
 services:
   node-1:
@@ -87,10 +94,13 @@ services:
         condition: service_healthy
       node-6:
         condition: service_healthy
+    secrets:
+      - password
     command:
       - sh
       - -ec
       - >-
+        export REDISCLI_AUTH="$$(cat /run/secrets/password)";
         valkey-cli -h 172.30.7.11 cluster info | grep -q cluster_state:ok ||
         valkey-cli --cluster create --cluster-replicas 1 --cluster-yes
         172.30.7.11:6379 172.30.7.12:6379 172.30.7.13:6379 172.30.7.14:6379 172.30.7.15:6379 172.30.7.16:6379
@@ -104,6 +114,12 @@ volumes:
   node-4:
   node-5:
   node-6:
+
+secrets:
+  password:
+    environment: REDIS_PASSWORD
+  cluster-secret:
+    environment: CLUSTER_SECRET
 
 networks:
   cluster:
