@@ -34,7 +34,7 @@ from machines.forked_python import forked_python
 
 from oracle.servers import limited
 
-DOCUMENTED_PORTS = re.compile(r"\b(6379|638\d|70[01]\d|8081|9121|26379|2638\d)\b")
+DOCUMENTED_PORTS = re.compile(r"\b(6379|638\d|70[012]\d|8081|9121|26379|2638\d)\b")
 SERVER_WITH_PORT = re.compile(r"^miniredis(-server)? (\S+ )?--port \d+")
 #: How to run each of our programs from the source tree.
 PROGRAMS = {
