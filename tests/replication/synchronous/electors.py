@@ -314,7 +314,12 @@ class ClusterNodes(Elector):
             self.started(Server(world, port, self.first_files(port), self.options()))
 
     def options(self) -> dict[str, str]:
-        return {"cluster_enabled": "yes", "cluster_node_timeout": "800", "cluster_replica_validity_factor": "0"}
+        return {
+            "cluster_enabled": "yes",
+            "cluster_bus_port_protected_mode": "no",
+            "cluster_node_timeout": "800",
+            "cluster_replica_validity_factor": "0",
+        }
 
     def first_files(self, number: int) -> Files:
         slots = {7001: "1 connected 2-16383", 7101: "2 connected 0", 7102: "3 connected 1"}
