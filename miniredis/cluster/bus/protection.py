@@ -23,8 +23,8 @@ from miniredis.dispatch.acl.acl_users import User
 #: The directives that decide whether the bus is local.
 DIRECTIVES: Final = ("cluster-bus-port-protected-mode", "cluster-secret", "tls-cluster")
 REMEDY: Final = (
-    "Give all nodes the same cluster-secret, or tls-cluster yes. To join nodes that have neither, as during an upgrade, "
-    "set cluster-bus-port-protected-mode no, and let only the nodes reach the bus port."
+    "Give all nodes the same cluster-secret, or tls-cluster yes. To join nodes that have neither, as during an "
+    "upgrade, set cluster-bus-port-protected-mode no, and let only the nodes reach the bus port."
 )
 HAS_PASSWORD: Final = f"A password would not guard the cluster bus, which has neither a secret nor TLS. {REMEDY}"
 NOT_LOOPBACK: Final = "The cluster bus has neither a secret nor TLS, so it takes only loopback addresses"
