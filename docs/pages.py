@@ -268,7 +268,7 @@ def news_page() -> str:
     lines = heading("Changes", "=")
     kinds = (("feature", "Features"), ("bugfix", "Bugfixes"), ("doc", "Documentation"), ("removal", "Removals"))
     fragments = ROOT / "newsfragments"
-    lines += heading(f"After the last release (this is {__version__})", "-")
+    lines += heading(f"From 0.9.0 to {__version__}", "-")
     for kind, title in kinds:
         texts = [path.read_text().strip() for path in sorted(fragments.glob(f"*.{kind}.rst"))]
         if texts:

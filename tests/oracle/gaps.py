@@ -218,9 +218,7 @@ WITHOUT_EFFECT: Final[dict[str, str]] = {
     "The event loop has its own limits for a turn.": (
         "max-new-connections-per-cycle max-new-tls-connections-per-cycle dynamic-hz"
     ),
-    "The process keeps the title and the OOM score that its supervisor has set.": (
-        "set-proc-title proc-title-template oom-score-adj oom-score-adj-values"
-    ),
+    "The process keeps the OOM score that its supervisor has set.": "oom-score-adj oom-score-adj-values",
     "A defect gives an error reply and a traceback in the log.  Between a change and its log, it ends the server.": (
         "crash-log-enabled crash-memcheck-enabled use-exit-on-panic debug-context enable-debug-assert watchdog-period"
         " propagation-error-behavior"
@@ -261,7 +259,8 @@ DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     "``lz4`` and ``zstd`` of Valkey 9.2 mean ``yes``: strings are compressed with LZF, not the file as a whole.": (
         "rdbcompression"
     ),
-    "``cluster-secret`` satisfies it, too.": "cluster-bus-port-protected-mode",
+    "A bus with neither ``cluster-secret`` nor ``tls-cluster`` takes only loopback peers, and its node cannot have a"
+    " password.  ``no`` gives the behaviour of Redis 8.8 and Valkey.": "cluster-bus-port-protected-mode",
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
     "It limits the memory of data, indexes, scripts and clients as the server counts it.": "maxmemory",
     "With either value the server loads the newer of its RDB file and its append-only file, and it never overwrites data"
