@@ -82,7 +82,7 @@ EXCUSED = {
         bind-source-addr cluster-announce-* replica-announce* cluster-preferred-endpoint-type metrics-* web-*""",
     "They concern the real process, its allocator, its log file or its start.": """port-file include daemonize
         supervised
-        pidfile log* syslog-* *defrag* cluster-local shutdown-on-sigint loadmodule role""",
+        pidfile *proc-title* log* syslog-* *defrag* cluster-local shutdown-on-sigint loadmodule role""",
     "They only give another directive its value at the start, from a real file.": """requirepass-file masterauth-file
         cluster-secret-file""",
     "They change only what a command reports about the server.": """availability-zone key-memory-histograms

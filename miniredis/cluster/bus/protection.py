@@ -12,8 +12,8 @@ A start or a command that would break rule 2, or cut the node off from a known p
 
 from __future__ import annotations
 
+import ipaddress
 from collections.abc import Mapping
-from ipaddress import ip_address
 from typing import Final
 
 from miniredis.config.config import Config
@@ -38,7 +38,7 @@ def is_bus_local(config: Config) -> bool:
 def is_loopback(host: str) -> bool:
     """Whether a connection to this host stays on the loopback interface.  Nodes may announce names."""
     try:
-        address = ip_address(host)
+        address = ipaddress.ip_address(host)
     except ValueError:
         return host.lower() == "localhost"
     return address.is_loopback or address.is_unspecified
