@@ -245,9 +245,8 @@ class ServerProcess(OrderedService):
         if self._keeps_data():
             self._lock_folder()
             self._check_folder()
-        elif not self.config.sentinel and Folder(os.getcwd()).is_locked():
-            self.server.log("notice", f"{os.getcwd()} is in use by another server, whose files are not loaded")
-            self.server.persistence.persistence.startup.start_files.is_guest = True
+        else:
+            self.server.persistence.persistence.snapshots.is_guest = self._is_folder_taken
         capacity, sessions = ClientCapacity(self.config, self.server.log), self.server.engine.clients.sessions
         self.server.engine.storage.reserve_descriptors = lambda count: capacity.reserve(count, len(sessions))
         try:
@@ -301,6 +300,9 @@ class ServerProcess(OrderedService):
             self.engine.problems.enter(LOG_FAILS, "", f"The log cannot be written: {reason}")
         else:
             self.engine.problems.remove(LOG_FAILS)
+
+    def _is_folder_taken(self) -> bool:
+        return Folder(self.config.string("dir")).is_locked()
 
     def _lock_folder(self) -> None:
         """Lock the folder: with appendonly off, no other lock keeps two servers from exchanging their data."""

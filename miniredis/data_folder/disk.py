@@ -130,6 +130,14 @@ class Disk:
         found = os.stat(path)
         return found.st_dev, found.st_ino, found.st_mtime_ns, found.st_size
 
+    def times(self, path: str) -> tuple[int, int]:
+        """When the bytes of a file have last changed, and when its status has, which no copy can imitate.
+
+        The second time is 0 while the file has further links, since their removal would change it.
+        """
+        found = os.stat(path)
+        return found.st_mtime_ns, found.st_ctime_ns if found.st_nlink == 1 else 0
+
     def holds(self, descriptor: int, path: str, size: int) -> bool:
         """Whether `path` still names this open file, and it has this size.  Raises nothing."""
         return operating_system.is_at(descriptor, path, size)

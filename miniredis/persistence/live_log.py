@@ -83,6 +83,7 @@ class LiveLog:
         self.has_child: Callable[[], bool] = lambda: False
         #: Whether the log lacks a change, so that its later commands would be replayed on other data.
         self.has_gap: Callable[[], bool] = lambda: False
+        self._noted_times: object = None
         self._is_pausing = False
         self._was_on = False
 
@@ -263,9 +264,19 @@ class LiveLog:
             return
         with suppress(OSError):
             if log is not None and log.has_base and not log.trouble() and self.snapshots.is_known(path):
+                self._noted_times = self._times()
                 note.record(path, (on_disk := self.files.on_disk()).state(), on_disk)
             elif note.is_suspended():
                 note.record(path, PASSED_OVER if self.disk.is_file(path) else b"", self.files.on_disk())
+
+    def renew_note(self) -> None:
+        """Follow a chmod or a new link of the RDB file or the base, which a start would take for a replaced file."""
+        with suppress(OSError):
+            if self._times() != self._noted_times and not self.is_changing:
+                self.note_snapshot()
+
+    def _times(self) -> object:
+        return self.disk.times(self.snapshots.path()), self.files.on_disk().base_times()
 
     def state_for_snapshot(self) -> bytes:
         """The state of the log for an RDB file that is written now."""

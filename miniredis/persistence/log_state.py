@@ -133,10 +133,10 @@ class LogOnDisk:
         """Whether the manifest has the record of its format.  Its server then kept a note of its RDB files too."""
         return self._manifest is not None and self._manifest.record is not None
 
-    def base_time_ns(self) -> int:
-        """When the base was written or copied; 0 without one."""
+    def base_times(self) -> tuple[int, int]:
+        """As `Disk.times`; zeros without a base."""
         base = self._manifest.base if self._manifest is not None else None
-        return self._disk.identity(self._path(base))[2] if base and self._disk.is_file(self._path(base)) else 0
+        return self._disk.times(self._path(base)) if base and self._disk.is_file(self._path(base)) else (0, 0)
 
     def has_file(self, path: str) -> bool:
         return self._manifest is not None and path in map(self._path, reversed(self._manifest.files()))

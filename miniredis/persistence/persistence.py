@@ -162,6 +162,8 @@ class Persistence:
         is_listed = self.log.has_base and not self.checkpoints.is_passive
         if not self.checkpoints.are_in_place(segments) or (is_listed and self.files.lacks_closed_file()):
             self.log.displace()
+        elif is_listed:
+            self.live.renew_note()
 
     def _renew_log(self) -> None:
         """Begin a new log with the data in memory; the files that are there are kept."""

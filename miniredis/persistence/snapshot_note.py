@@ -2,11 +2,12 @@
 
 The note `appendonlydir/appendonly.aof.snapshot` has a line for each RDB file that the log's server wrote or found:
 
-    FINGERPRINT.MTIME STATE BASE-MTIME NAME
+    FINGERPRINT.MTIME.CTIME STATE MTIME.CTIME NAME
 
 STATE is that of the log (log_state.py) when it had all data of the file, or `-` if the log was chosen in spite of it.
-A restored backup may have the same bytes as the file that it replaces, so another MTIME makes it another file.  But a
-copy of the whole folder changes all times.  MTIME therefore counts only while the log's base still has BASE-MTIME.
+A restored backup may have the same bytes as the file that it replaces, so another time makes it another file.  But
+copying the whole folder, or giving it another owner, changes the times of all files.  So a time counts only while the
+log's base still has its own, which the third field records.
 
 The note and an RDB file cannot be replaced in one step.  So the note is *suspended* first, by a synced line `?`.  A
 suspended, empty or torn note says nothing, and a start after a crash then loads the log.
@@ -30,8 +31,14 @@ class _Line(NamedTuple):
     identity: bytes
     state: bytes
     #: Stored notes may lack these two.
-    base_time: bytes = b"-"
-    name: bytes = b"-"
+    base_times: bytes = b""
+    name: bytes = b""
+
+    def has_file(self, identity: bytes, base_times: bytes) -> bool:
+        (then, *times_then), (now, *times_now) = self.identity.split(b"."), identity.split(b".")
+        times = zip(times_then, times_now, self.base_times.split(b"."), base_times.split(b"."), strict=False)
+        known = [each for each in times if b"0" not in each]
+        return then == now and not any(old != new and old_base == base for old, new, old_base, base in known)
 
 
 class SnapshotNote:
@@ -56,11 +63,8 @@ class SnapshotNote:
     def state_of(self, snapshot: str, log: LogOnDisk) -> bytes:
         """The STATE of this RDB file; empty if the note does not have the file."""
         with suppress(OSError):
-            identity, base_time = self._identity(snapshot), b"%d" % log.base_time_ns()
-            for line in self._lines():
-                has_same_bytes = line.identity.partition(b".")[0] == identity.partition(b".")[0]
-                if line.identity == identity or (has_same_bytes and line.base_time != base_time):
-                    return line.state
+            identity, base_times = self._identity(snapshot), b"%d.%d" % log.base_times()
+            return next((line.state for line in self._lines() if line.has_file(identity, base_times)), b"")
         return b""
 
     def suspend(self) -> None:
@@ -83,8 +87,8 @@ class SnapshotNote:
             lines = self._lines()
             if state:
                 name = os.fsencode(os.path.abspath(snapshot).removeprefix(self._data_folder + os.sep)).hex().encode()
-                lines = [line for line in lines if line.name != name and self._has_file(line)]
-                lines.append(_Line(self._identity(snapshot), state, b"%d" % log.base_time_ns(), name))
+                lines = [line for line in lines if line.name != name and self._is_of_present_file(line)]
+                lines.append(_Line(self._identity(snapshot), state, b"%d.%d" % log.base_times(), name))
             self._write(lines)
 
     def accept_log(self, log: LogOnDisk) -> None:
@@ -96,12 +100,12 @@ class SnapshotNote:
                 self._write(accepted)
 
     def _identity(self, snapshot: str) -> bytes:
-        _, _, changed_ns, size = self._disk.identity(snapshot)
-        return b"%08x.%d" % (fingerprint(self._disk, snapshot, size), changed_ns)
+        disk = self._disk
+        return b"%08x.%d.%d" % (fingerprint(disk, snapshot, disk.size(snapshot)), *disk.times(snapshot))
 
-    def _has_file(self, line: _Line) -> bool:
+    def _is_of_present_file(self, line: _Line) -> bool:
         with suppress(ValueError):
-            return self._disk.exists(os.path.join(self._data_folder, os.fsdecode(bytes.fromhex(line.name.decode()))))
+            return self._disk.is_file(os.path.join(self._data_folder, os.fsdecode(bytes.fromhex(line.name.decode()))))
         return False
 
     def _lines(self) -> list[_Line]:

@@ -7,6 +7,7 @@ the save points.
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 from collections.abc import Callable
@@ -73,6 +74,8 @@ class Snapshots:
         self._log_state: bytes = b""
         #: Called before a new file gets its name, also in a thread or a child.
         self.before_replacing: Callable[[], None] = lambda: None
+        #: Whether another server has locked `dir`, so that the files there are not those of this one.
+        self.is_guest: Callable[[], bool] = _never
         #: False while the data is not that of any replication offset, as within a transaction.
         self._has_offset: bool = True
         #: Identities of files that were loaded or written here; others must not be overwritten without a copy.
@@ -169,6 +172,8 @@ class Snapshots:
     def _put_in_place(self, temporary: str, path: str) -> None:
         """May run in a child or a thread."""
         try:
+            if self.is_guest():
+                raise OSError(errno.EBUSY, "Another server keeps its data in dir")
             self.before_replacing()
             if self.disk.is_file(path) and not self.is_known(path):
                 self.disk.set_aside(path)

@@ -18,8 +18,7 @@ facts give the `Relation` of the RDB file to the log, which decides what a start
     UNKNOWN    refused, or with `appendonly yes`      the RDB file
                in the configuration the log
 
-If there is only one of the two, it is loaded.  However, without an RDB file, a server that is configured to store
-nothing (no save points, no log) starts empty.  With `preload-file`, only that file is loaded.  A start also refuses a
+If there is only one of the two, it is loaded.  With `preload-file`, only that file is loaded.  A start also refuses a
 log that is known to be incomplete.  Files that were not loaded are renamed before others replace them
 (`dump.rdb.unread-1`, `appendonlydir.unread-1`), unless the loaded files are known to contain all their data.
 
@@ -81,8 +80,6 @@ class StartFiles:
         self.has_unread_log: bool = False
         #: preload-file was loaded; all other files are unread.
         self.is_preloaded: bool = False
-        #: The folder is that of another server, and this one stores nothing.
-        self.is_guest: bool = False
 
     def choose(self) -> list[LoadedFile]:
         """The files to load, in order.  Raises LoadError if they cannot be determined."""
@@ -106,13 +103,11 @@ class StartFiles:
             self.is_preloaded = True
             self._log("warning", f"{preloaded} is loaded, and nothing else, as at every start with preload-file")
             return self._preloaded(*preloaded.partition(":")[::2])
-        if self.is_guest:
+        if self.snapshots.is_guest():
+            self._log("notice", f"Another server keeps its data in {config.string('dir')}, so nothing is loaded")
             return []
         wants_log = config.flag("appendonly")
         has_snapshot = bool(config.text("dbfilename")) and self.disk.exists(path)
-        if not has_snapshot and not wants_log and not config.save_points():
-            self._compare_with_log((b"", b""))
-            return []
         relation = self._relation(path) if has_snapshot else Relation.OLDER
         if not wants_log and relation is not Relation.OLDER:
             self._compare_with_log(self._log_state(path))
@@ -204,7 +199,10 @@ class StartFiles:
             # A replica that was killed just after a full synchronisation gets the data from its primary again.
             if not self._engine.role.starts_as_replica and (later := files.later_writes()):
                 problem = f"{', '.join(later)} has later writes than the files that {manifest} lists"
-                remedy = "Put the newer manifest and its files back if you can"
+                remedy = (
+                    "If the server was killed just after a full synchronisation, start it with replicaof. If you have "
+                    "copied older files over newer ones, put the newer ones back"
+                )
                 raise LoadError(remedies.explained(problem, remedy, remedies.drop_unlisted(manifest)))
 
     def _compare_with_snapshot(self, path: str) -> None:

@@ -582,13 +582,13 @@ def test_a_session_on_the_folder_of_a_stopped_server_says_when_its_copy_is_outda
 
 
 def test_a_look_at_a_folder_with_an_unread_log_names_no_temporary_folder(run, start, tmp_path, caplog):
-    for options in (LOG, ["--save", ""]):  # the second server stores nothing by itself, so it does not load the log
-        process, _, client = start("miniredis", *options)
-        client.set(options[0], 1)
-        if options is not LOG:
-            client.save()
-        process.kill()
-        process.wait()
+    process, _, client = start("miniredis", *LOG)
+    client.save()
+    backup = (tmp_path / "data" / "dump.rdb").read_bytes()
+    client.set("logged", 1)
+    stop(process)
+    (tmp_path / "data" / "dump.rdb").write_bytes(backup)
+    stop(start("miniredis")[0])  # without the log it loads the backup, and saves
     errors = run("backup", tmp_path / "data", tmp_path / "backup")[2] + caplog.text
     assert "may lack writes of the log" in errors and "unread-1" not in errors
 
@@ -698,3 +698,42 @@ def test_the_console_advises_no_address_since_it_takes_none(run, start, tmp_path
     for name in ("data", "typo"):
         status, _, errors = run("console", tmp_path / name)
         assert (status, "--web-port" in errors, "HOST:PORT" in errors) == (1, True, False)
+
+
+def test_a_look_does_not_make_an_outdated_snapshot_a_restored_backup(tmp_path):
+    with miniredis.open(tmp_path) as db:
+        db.client().set("large", os.urandom(10_000))
+    with miniredis.open(tmp_path, save="") as db:
+        db.client().set("later", 1)
+    assert keys_in(tmp_path) == 2
+    with miniredis.open(tmp_path, readonly=True), miniredis.open(tmp_path, save="") as db:
+        db.client().bgrewriteaof()  # the reader's link of the snapshot now outlasts that of the base
+        until(lambda: db.client().info()["aof_rewrites"])
+    with miniredis.open(tmp_path) as db:
+        assert db.client().dbsize() == 2
+
+
+@pytest.mark.parametrize("options", [[], LOG], ids=["snapshot", "log"])
+def test_a_folder_has_one_server(start, tmp_path, options):
+    fill(start("miniredis", *options)[2])
+    saved = (tmp_path / "data" / "dump.rdb").read_bytes()
+    words = [sys.executable, "-P", "-m", "miniredis", "--port", str(free_port()), "--dir", tmp_path / "data"]
+    others = ["--dbfilename", "other.rdb", "--appendonly", "no"]
+    done = subprocess.run([*words, *others], env=ENVIRONMENT, capture_output=True, text=True, timeout=60)
+    assert (done.returncode, "give each server a dir of its own" in done.stdout) == (1, True)
+    guest = start("miniredis", "--save", "")[2]
+    with pytest.raises(redis.ResponseError):
+        guest.save()
+    assert (guest.dbsize(), (tmp_path / "data" / "dump.rdb").read_bytes()) == (0, saved)
+
+
+def test_a_server_without_options_keeps_its_writes_through_a_kill(tmp_path):
+    words = [sys.executable, "-P", "-m", "miniredis", "--port", str(port := free_port())]
+    for expected in (1, 2):
+        with subprocess.Popen(**limited(words), env=ENVIRONMENT, cwd=tmp_path, stdout=subprocess.PIPE) as process:
+            try:
+                assert any(b"Ready to accept" in line for line in process.stdout)
+                with redis.Redis("127.0.0.1", port) as client:
+                    assert client.incr("starts") == expected
+            finally:
+                process.kill()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -55,11 +56,9 @@ def test_writes_made_with_a_log_are_loaded_without_it(start: Start, tmp_path: Pa
     assert kept(tmp_path) == []
 
 
-def test_the_log_is_loaded_when_there_is_no_snapshot_but_a_save_point(start: Start, tmp_path: Path):
+def test_the_log_is_loaded_when_there_is_no_snapshot(start: Start, tmp_path: Path):
     run(start, "a", False, **LOG)
-    server = start()
-    assert keys(server) == []  # without save points the server is a cache and loads no log
-    assert server.said("It is not loaded, since appendonly is off, and stays as it is")
+    assert keys(start()) == [b"a"]
     server = start(save="3600 1")
     assert keys(server) == [b"a"]
     assert server.said("the append only file is loaded")
@@ -92,6 +91,20 @@ def restore_same_bytes(start: Start, folder: Path) -> None:
     os.utime(folder / "dump.rdb", (1, 1))
 
 
+def restore_same_bytes_and_time(start: Start, folder: Path) -> None:
+    run(start, "a", True, **LOG)
+    shutil.copy2(folder / "dump.rdb", folder / "monday")
+    run(start, "b", False, **LOG)
+    change_status(folder / "dump.rdb", lambda: shutil.copy2(folder / "monday", folder / "dump.rdb"))
+
+
+def change_status(path: Path, change) -> None:
+    """The clock of a file system is coarse."""
+    before = path.stat().st_ctime_ns
+    while path.stat().st_ctime_ns == before:
+        change()
+
+
 def restore_first_snapshot(start: Start, folder: Path) -> None:
     """The server has never saved."""
     run(start, "a")
@@ -114,7 +127,11 @@ def restore_under_a_running_server(start: Start, folder: Path) -> None:
 @pytest.mark.parametrize("options", [DEFAULTS, LOG], ids=str)
 @pytest.mark.parametrize(("effect", "found"), [("load dump.rdb", [b"a"]), ("load the append-only", [b"a", b"b"])])
 @pytest.mark.parametrize(
-    "restore", [restore_older_backup, restore_same_bytes, restore_first_snapshot, restore_under_a_running_server]
+    "restore",
+    [
+        *(restore_older_backup, restore_same_bytes, restore_same_bytes_and_time),
+        *(restore_first_snapshot, restore_under_a_running_server),
+    ],
 )
 def test_a_backup_beside_the_log_is_refused_until_one_is_chosen(start, tmp_path, restore, effect, found, options):
     (tmp_path / "appendonlydir.old").mkdir()  # of an earlier restore
@@ -135,6 +152,17 @@ def test_a_copy_of_a_killed_servers_folder_is_no_restored_backup(start: Start, t
         os.utime(path, (1, 1))
     server = DiskServer(copy, None, **DEFAULTS).load()
     assert (keys(server), server.said("is not loaded")) == ([b"a", b"b"], False)
+
+
+def test_other_rights_make_no_restored_backup(start: Start, tmp_path: Path):
+    run(start, "a", True, **LOG)
+    (server := start(**LOG)).client().run("SET b 1")
+    change_status(tmp_path / "dump.rdb", lambda: (tmp_path / "dump.rdb").chmod(0o640))
+    server.poll(1)
+    assert run(start, "c", False, **LOG) == [b"a", b"b"]
+    for path in tmp_path.rglob("*.rdb"):  # as chmod -R
+        change_status(path, partial(path.chmod, 0o600))
+    assert keys(start(**LOG)) == [b"a", b"b", b"c"]
 
 
 def test_a_snapshot_under_another_name_does_not_make_the_first_one_a_backup(start: Start):
