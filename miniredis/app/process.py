@@ -312,10 +312,12 @@ class ServerProcess(OrderedService):
         except OSError:  # the folder cannot be locked
             return
         if self._folder_lock is None:
-            user = "miniredis.open()" if folder.is_served() else "another server"
             remedy = "Stop that one first, or give each server a dir of its own."
-            self.server.log("warning", f"The folder {folder.path} is in use by {user}. {remedy}")
+            self.server.log("warning", f"The folder {folder.path} is in use by {self._user_of(folder)}. {remedy}")
             raise SystemExit(1)
+
+    def _user_of(self, folder: Folder) -> str:
+        return "miniredis.open()" if folder.is_served() else "a miniredis-server, or a program that has locked it"
 
     def startService(self) -> None:
         self.running = 1

@@ -313,7 +313,9 @@ class MiniRedisService(OrderedService):
     def _finish_sync(self, save: bool | None) -> None:
         """Let the last RDB file have a snapshot that the primary has sent whole: Redis stores it before loading it."""
         saves = bool(self.config.save_points()) if save is None else save
-        if saves and not (self.config.flag("appendonly") or self.engine.panic.has_begun or self.persistence.is_stopped):
+        # The log would then need a first base, for which only a stop without an explicit appendonly waits.
+        has_chosen_log = "appendonly" in self.config.chosen and self.config.flag("appendonly")
+        if saves and not (has_chosen_log or self.engine.panic.has_begun or self.persistence.is_stopped):
             link = self.replication.replication.primary_link
             run_stop_steps(self.engine, [("loading the primary's snapshot", link.finish_loading)])
 

@@ -155,7 +155,7 @@ def test_readers_link_segments_and_outlast_their_deletion(temporary: Path, monke
         readers.append(miniredis.open("app", readonly=True))
         copy = Path(readers[-1].client().config_get("dir")["dir"])
         assert {path.samefile(copy / "appendonlydir" / path.name) for path in segments} == {refused != "symlink"}
-        assert not (copy / "dump.rdb").exists()
+        assert Path("app/dump.rdb").samefile(copy / "dump.rdb") == (refused != "symlink")
     shutil.rmtree("app")
     for reader in readers:
         with reader:

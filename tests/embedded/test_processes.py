@@ -259,14 +259,6 @@ def test_a_log_that_grows_over_many_starts_is_rewritten(tmp_path: Path) -> None:
         eventually(lambda: db.client().info("persistence")["aof_current_size"] < 100_000)
 
 
-def test_a_server_starts_in_a_folder_that_another_program_has_locked(tmp_path: Path) -> None:
-    lock = Folder(str(tmp_path)).lock_data(LockMode.EXCLUSIVE)
-    words = ["--dir", str(tmp_path), "--port", "{port}", "--bind", "127.0.0.1"]
-    with ServerProcess([*SERVER, *words], env=ENVIRONMENT) as server:
-        server.wait_ready()
-        os.close(lock)
-
-
 def test_redis_loads_the_snapshot_of_the_last_close(tmp_path: Path) -> None:
     for value in ("first", "second"):
         with miniredis.open(tmp_path) as db:

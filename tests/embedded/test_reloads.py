@@ -243,7 +243,7 @@ def test_the_shell_cannot_make_a_server_read_only(address, tmp_path, monkeypatch
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("name", ["2026", "notes.local"])
+@pytest.mark.parametrize("name", ["2026.1", "notes.local"])
 def test_the_shell_makes_a_folder_whose_name_only_may_be_an_address(name, tmp_path, monkeypatch, capfd) -> None:
     monkeypatch.chdir(tmp_path)
     assert shell([name, "set", "a", "1"]) == 0

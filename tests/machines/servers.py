@@ -124,7 +124,7 @@ class Server(Machine):
         super().__init__(site, len(site.machines) + 1)
         site.machines.append(self)
         self.address, self.folder = f"{self.host}:{PORT}", Path(self.disk.folder)
-        self.settings = directives.BASE | {"save": "", "databases": 3} | _directives(settings)
+        self.settings = directives.BASE | {"save": "", "appendonly": "no", "databases": 3} | _directives(settings)
         #: The end of its configuration.
         self.lines = USERS[:1]
         self.is_spare = True

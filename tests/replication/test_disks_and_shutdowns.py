@@ -203,8 +203,9 @@ async def test_a_replica_that_cannot_unlink_its_temporary_file_closes_it(site):
 
 @pytest.mark.parametrize("old_keys", [0, 1])
 @pytest.mark.parametrize("by_command", [True, False])
-async def test_a_replica_that_stops_keeps_a_snapshot_that_has_arrived_whole(site, old_keys, by_command):
-    primary, replica = await start(site), await start(site, save="3600 1", key_load_delay=100_000)
+@pytest.mark.parametrize("log", ["no", None], ids=["snapshots", "default"])
+async def test_a_replica_that_stops_keeps_a_snapshot_that_has_arrived_whole(site, old_keys, by_command, log):
+    primary, replica = await start(site), await start(site, save="3600 1", appendonly=log, key_load_delay=100_000)
     await primary.run("DEBUG POPULATE 600")
     await replica.run(f"DEBUG POPULATE {old_keys} old", f"REPLICAOF {primary.host} {PORT}")
     link = replica.engine.role.replication.primary_link

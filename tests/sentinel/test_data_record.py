@@ -2519,7 +2519,7 @@ async def test_a_crash_during_the_first_base_after_a_full_sync_lists_nothing_onc
         await site.sleep(1.5)
         replica.kill()
     await replica.boot(replicaof=f"{primary.host} 6379")
-    assert "unlisted_writes" in replica.log()
+    assert "Not in the manifest, not loaded" in replica.log()
     await replica.repeat("DBSIZE", "51")
     assert b"kind=" not in replica.peek("INFO problems")
 

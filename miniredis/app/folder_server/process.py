@@ -24,7 +24,7 @@ from miniredis.app.platform import build_warning, lua_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
 from miniredis.data_folder.copying import keep_line_ends
-from miniredis.data_folder.folder import LOG_FILE, SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, Directives, Purpose
+from miniredis.data_folder.folder import LOG_FILE, SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, Directives, Folder, Purpose
 from miniredis.data_folder.names import UNREAD
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import refuse_writes
@@ -115,6 +115,9 @@ class EmbeddedProcess(ServerProcess):
             super().privilegedStartService()
         except SystemExit:
             self._die("")
+
+    def _user_of(self, folder: Folder) -> str:
+        return "a miniredis-server"
 
     def startService(self) -> None:
         self._warnings_before_load = len(self._warnings)

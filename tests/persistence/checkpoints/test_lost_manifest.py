@@ -9,6 +9,7 @@ import pytest
 from miniredis.persistence.checks.check_aof import run
 from miniredis.persistence.loading import LoadError
 from persistence.checkpoints.metered import Folder, some_keys
+from persistence.harness import follow_remedy
 
 MANIFEST = "appendonly.aof.manifest"
 SPARE = "appendonly.aof.spare"
@@ -141,13 +142,20 @@ def test_a_start_refuses_a_manifest_that_lacks_the_latest_increment(interrupted,
 
 
 @pytest.mark.medium
-def test_without_a_spare_the_start_lists_the_writes_that_it_has_not_loaded(interrupted, tmp_path):
+def test_without_a_spare_the_start_refuses_to_leave_writes_out(interrupted, tmp_path):
     moment, before = interrupted
     manifest = Path(moment.write(copy := tmp_path / "copy", {MANIFEST: before[MANIFEST], SPARE: None}))
-    assert loaded(copy)[1:] == (0, ["unlisted_writes"])
-    shutil.copytree(copy / "appendonlydir.unread-1", manifest.parent, dirs_exist_ok=True)
+    with pytest.raises(LoadError, match="has later writes"):
+        loaded(copy)
     manifest.write_bytes(moment.files[MANIFEST])
     assert loaded(copy)[1:] == (1, [])
+
+
+def loaded_without_later_writes(copy):
+    with pytest.raises(LoadError, match="has later writes") as refusal:
+        loaded(copy)
+    follow_remedy(refusal.value, "accepts the loss")
+    return loaded(copy)
 
 
 @pytest.mark.medium
@@ -159,7 +167,7 @@ def test_a_backup_that_is_copied_over_newer_files_is_loaded(folder, tmp_path):
         server.order("INCR n")
     del backup[SPARE]
     Moment(files_in(log), 2).write(copy := tmp_path / "copy", backup)
-    assert loaded(copy) == (digest, 0, ["unlisted_writes"])
+    assert loaded_without_later_writes(copy) == (digest, 0, [])
 
 
 @pytest.mark.medium
@@ -172,7 +180,7 @@ def test_a_backup_is_loaded_although_the_spare_of_an_interrupted_checkpoint_name
     server.order("INCR n")
     del backup[SPARE]
     Moment(files_in(log), 2).write(copy := tmp_path / "copy", backup)
-    assert loaded(copy) == (digest, 0, ["unlisted_writes"])
+    assert loaded_without_later_writes(copy) == (digest, 0, [])
 
 
 @pytest.mark.medium
