@@ -193,7 +193,8 @@ def late_manifest(run: Run) -> None:
     run.start()
     run.server.keeps_threads = True
     run.call("BGREWRITEAOF")
-    with patch.object(run.disk, "put_in_place", run.disk.rename):
+    syncs = [lambda path: None, run.disk.sync_folder]  # the first is that of the new increment's name
+    with patch.object(run.disk, "sync_folder", lambda path: syncs.pop()(path)):
         run.server.threads[0][0]()
     run.start(records=False)
     run.write()
@@ -224,6 +225,16 @@ def snapshot_beside_the_log(run: Run) -> None:
         run.write()
         run.wait(command)
     run.write()
+
+
+def next_snapshot(run: Run) -> None:
+    """The note on disk has the earlier snapshot."""
+    run.start(records=False)
+    run.call("SAVE")
+    run.start()
+    for _ in range(2):
+        run.write()
+        run.call("SAVE")
 
 
 def snapshot_becomes_base(run: Run) -> None:
@@ -405,7 +416,8 @@ SCENARIOS = {
     each.__name__: each
     for each in (
         *(log, stop, rewrite, late_sync, late_manifest),
-        *(snapshot, unread_snapshot, snapshot_beside_the_log, snapshot_becomes_base, torn_log, kept_log),
+        *(snapshot, unread_snapshot, snapshot_beside_the_log, next_snapshot, snapshot_becomes_base),
+        *(torn_log, kept_log),
         *(checkpoint, merge, spill, hot_memory, pages, history, moved_history, next_generation, old_history),
         *(restoring, folder_backup, backup_command, edit, position),
     )
