@@ -195,7 +195,7 @@ def test_shutdown_ends_the_process(start: Start) -> None:
 
 
 def test_debug_restart_keeps_the_data_and_the_process(start: Start) -> None:
-    server = start("--save", "3600 1", "--enable-debug-command", "yes")
+    server = start("--save", "3600 1", "--appendonly", "no", "--enable-debug-command", "yes")
     client = server.connect()
     client(b"SET", b"k", b"v")
     client.send(b"DEBUG RESTART 10\r\n")
