@@ -67,6 +67,13 @@ class SnapshotNote:
             return next((line.state for line in self._lines() if line.has_file(identity, base_times)), b"")
         return b""
 
+    def has_bytes_of(self, snapshot: str) -> bool:
+        """Whether the note has a file with these bytes, whatever its times."""
+        with suppress(OSError):
+            identity = self._identity(snapshot)
+            return any(line.has_file(identity, base_times=b"0.0") for line in self._lines())
+        return False
+
     def suspend(self) -> None:
         """Any thread or child may call it.  Raises OSError."""
         disk = self._disk

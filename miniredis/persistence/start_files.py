@@ -14,6 +14,7 @@ facts give the `Relation` of the RDB file to the log, which decides what a start
     OLDER      the log                                the log
     NEWER      the RDB file, as the log's new base    the RDB file
     AHEAD      refused                                the RDB file
+    TOUCHED    refused                                refused
     FOREIGN    refused                                the RDB file
     UNKNOWN    refused, or with `appendonly yes`      the RDB file
                in the configuration the log
@@ -60,6 +61,8 @@ class Relation(Enum):
     NEWER = auto()
     #: The file has writes that the log has lost since.
     AHEAD = auto()
+    #: The file has the bytes of an older one, but another time.  It may be a restored backup, or just have a new mode.
+    TOUCHED = auto()
     #: The log's server has neither written nor seen the file, so it may be a backup that somebody wants to restore.
     FOREIGN = auto()
     #: Redis or Valkey wrote the log, and recorded nothing about its RDB file.
@@ -109,7 +112,7 @@ class StartFiles:
         wants_log = config.flag("appendonly")
         has_snapshot = bool(config.text("dbfilename")) and self.disk.exists(path)
         relation = self._relation(path) if has_snapshot else Relation.OLDER
-        if not wants_log and relation is not Relation.OLDER:
+        if not wants_log and relation not in (Relation.OLDER, Relation.TOUCHED):
             self._compare_with_log(self._log_state(path))
             return [self._snapshot(path, becomes_base=False)]
         if relation is Relation.UNKNOWN and "appendonly" not in config.chosen:
@@ -149,7 +152,7 @@ class StartFiles:
         if note.is_suspended():
             return Relation.OLDER
         if log.has_record():
-            return Relation.FOREIGN
+            return Relation.TOUCHED if note.has_bytes_of(path) else Relation.FOREIGN
         return Relation.OLDER if kind == b"on" and log.may_have_passed(state) else Relation.UNKNOWN
 
     def _refuse_rival(self, path: str, relation: Relation) -> None:
@@ -159,8 +162,12 @@ class StartFiles:
         if relation is Relation.AHEAD:
             problem = f"{path} has writes that are missing at the end of the append-only file in {folder}"
             raise LoadError(remedies.explained(problem, take_snapshot, remedies.accept_short_log(manifest)))
+        note = self.log_files.snapshot_note().path
+        if relation is Relation.TOUCHED:
+            cause = f"it is older than the append-only file, but has been touched since {note} recorded it"
+            problem = f"{path} may be a restored backup: {cause}"
+            raise LoadError(remedies.explained(problem, take_log, take_snapshot))
         if relation is Relation.FOREIGN:
-            note = self.log_files.snapshot_note().path
             problem = f"{path} may be a restored backup: the append-only file has not recorded it in {note}"
             raise LoadError(remedies.explained(problem, take_snapshot, take_log))
 
@@ -200,8 +207,9 @@ class StartFiles:
             if not self._engine.role.starts_as_replica and (later := files.later_writes()):
                 problem = f"{', '.join(later)} has later writes than the files that {manifest} lists"
                 remedy = (
-                    "If the server was killed just after a full synchronisation, start it with replicaof. If you have "
-                    "copied older files over newer ones, put the newer ones back"
+                    "If the server was killed just after a full synchronisation, it lacks all data of that: start it "
+                    "with replicaof, or in a cluster first let another node take over its slots. If you have copied "
+                    "older files over newer ones, put the newer ones back"
                 )
                 raise LoadError(remedies.explained(problem, remedy, remedies.drop_unlisted(manifest)))
 

@@ -165,6 +165,17 @@ def test_other_rights_make_no_restored_backup(start: Start, tmp_path: Path):
     assert keys(start(**LOG)) == [b"a", b"b", b"c"]
 
 
+@pytest.mark.parametrize("options", [LOG, {}], ids=str)
+def test_no_setting_serves_an_older_snapshot_that_has_only_a_new_mode(start: Start, tmp_path: Path, options):
+    run(start, "a", True, **LOG)
+    run(start, "b", False, **LOG)
+    change_status(tmp_path / "dump.rdb", lambda: (tmp_path / "dump.rdb").chmod(0o640))
+    with pytest.raises(LoadError, match="has been touched") as refusal:
+        start(**options)
+    follow_remedy(refusal.value)  # the first one loses nothing
+    assert keys(start(**options)) == [b"a", b"b"]
+
+
 def test_a_snapshot_under_another_name_does_not_make_the_first_one_a_backup(start: Start):
     server = start(**LOG, enable_protected_configs="yes")
     for command in ("SET a 1", "SAVE", "SET b 1", "CONFIG SET dbfilename monday.rdb", "SAVE", "SET c 1"):
