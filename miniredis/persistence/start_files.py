@@ -19,7 +19,8 @@ facts give the `Relation` of the RDB file to the log, which decides what a start
     UNKNOWN    refused, or with `appendonly yes`      the RDB file
                in the configuration the log
 
-If there is only one of the two, it is loaded.  With `preload-file`, only that file is loaded.  A start also refuses a
+If there is only one of the two, it is loaded.  However, without an RDB file, a server that is configured to store
+nothing (no save points, no log) starts empty.  With `preload-file`, only that file is loaded.  A start also refuses a
 log that is known to be incomplete.  Files that were not loaded are renamed before others replace them
 (`dump.rdb.unread-1`, `appendonlydir.unread-1`), unless the loaded files are known to contain all their data.
 
@@ -111,6 +112,9 @@ class StartFiles:
             return []
         wants_log = config.flag("appendonly")
         has_snapshot = bool(config.text("dbfilename")) and self.disk.exists(path)
+        if not has_snapshot and not wants_log and not config.save_points():
+            self._compare_with_log((b"", b""))
+            return []
         relation = self._relation(path) if has_snapshot else Relation.OLDER
         if not wants_log and relation not in (Relation.OLDER, Relation.TOUCHED):
             self._compare_with_log(self._log_state(path))

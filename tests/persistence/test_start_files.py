@@ -56,9 +56,11 @@ def test_writes_made_with_a_log_are_loaded_without_it(start: Start, tmp_path: Pa
     assert kept(tmp_path) == []
 
 
-def test_the_log_is_loaded_when_there_is_no_snapshot(start: Start, tmp_path: Path):
+def test_the_log_is_loaded_when_there_is_no_snapshot_but_a_save_point(start: Start, tmp_path: Path):
     run(start, "a", False, **LOG)
-    assert keys(start()) == [b"a"]
+    server = start()
+    assert keys(server) == []  # without save points the server is a cache and loads no log
+    assert server.said("It is not loaded, since appendonly is off, and stays as it is")
     server = start(save="3600 1")
     assert keys(server) == [b"a"]
     assert server.said("the append only file is loaded")

@@ -132,8 +132,8 @@ loglevel "WARNING"
 )
 def test_a_configuration_file_and_arguments_give_the_values_of_redis(tmp_path: Path, words: list[str]) -> None:
     path = tmp_path / "redis.conf"
-    path.write_text(RIGHT)
-    config = our_config([str(path), *words], RIGHT)
+    path.write_text(text := RIGHT + "appendonly no\n")  # the default of Redis
+    config = our_config([str(path), *words], text)
     with ServerProcess([DEBIANS_SERVER, str(path), *words, "--port", "{port}", "--bind", "127.0.0.1"]) as server:
         server.wait_ready()
         client = server.connect()
