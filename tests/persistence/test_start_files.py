@@ -167,7 +167,7 @@ def test_other_rights_make_no_restored_backup(start: Start, tmp_path: Path):
     assert keys(start(**LOG)) == [b"a", b"b", b"c"]
 
 
-@pytest.mark.parametrize("options", [LOG, {}], ids=str)
+@pytest.mark.parametrize("options", [LOG, {"save": "3600 1"}], ids=str)
 def test_no_setting_serves_an_older_snapshot_that_has_only_a_new_mode(start: Start, tmp_path: Path, options):
     run(start, "a", True, **LOG)
     run(start, "b", False, **LOG)
