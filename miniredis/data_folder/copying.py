@@ -130,7 +130,8 @@ def _take_files(disk: Disk, source: str, target: str, directives: Directives, ma
             old, new = os.path.join(source, name), os.path.join(target, name)
             is_fixed = _SEGMENT.search(name) or name.endswith(names.BASES) or prefix != name in single
             # A link changes a time of its file, and the snapshot's alone would make it look like a restored backup.
-            is_worth = name.endswith(names.BASES) or (is_fixed and disk.size(old) >= LINK_FROM_BYTES)
+            is_witness = name.endswith(names.BASES) and os.path.lexists(os.path.join(target, snapshot))
+            is_worth = is_witness or (is_fixed and disk.size(old) >= LINK_FROM_BYTES)
             if name in held or (is_worth and _link(disk, old, new, may_refer)):
                 continue
             if _SEGMENT.search(name):  # there may be more than can be open

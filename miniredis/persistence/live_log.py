@@ -258,10 +258,8 @@ class LiveLog:
     def note_snapshot(self) -> None:
         """Let the log record the RDB file if this server wrote or loaded it, or has expected it."""
         log, path, note = self.log, self.snapshots.path(), self.files.snapshot_note()
-        if (
-            self.snapshots.child is not None or not self.files.is_loaded()
-        ):  # that writer may be about to rename its file
-            return
+        if self.snapshots.child is not None or not self.files.is_loaded():
+            return  # a writer may be about to rename its file, or the log is another server's
         with suppress(OSError):
             if log is not None and log.has_base and not log.trouble() and self.snapshots.is_known(path):
                 self._noted_times = self._times()

@@ -153,7 +153,7 @@ class StartFiles:
         if noted := note.state_of(path, log):
             is_checked = noted != PASSED_OVER and log.has_record() and self._config.flag("aof-checksum")
             return Relation.AHEAD if is_checked and log.ends_before(state) else Relation.OLDER
-        if note.is_suspended():
+        if note.is_suspended() or not self.disk.is_file(path):
             return Relation.OLDER
         if log.has_record():
             return Relation.TOUCHED if note.has_bytes_of(path) else Relation.FOREIGN
