@@ -1,4 +1,4 @@
-"""Who may be a peer on the bus: the rules of `cluster-bus-port-protected-mode`.
+"""Decides which peers the bus accepts: the rules of `cluster-bus-port-protected-mode`.
 
 A peer gets what clients publish, can take slots, and learns the secret with which nodes log in to each other.  So a bus
 must not let in somebody whom the port of clients would refuse.  `cluster-secret` makes each peer prove itself, and so
