@@ -327,7 +327,6 @@ def test_nodes_that_need_a_secret_get_one_that_lasts(monkeypatch, tmp_path, line
     assert [len(each) > 32 for each in secrets] == [True] * is_made
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows has no modes")
 def test_only_the_owner_reads_the_passwords_of_the_nodes(monkeypatch, tmp_path):
     (tmp_path / "8001").mkdir(0o700)
     (tmp_path / "8001" / "node.conf").touch()
