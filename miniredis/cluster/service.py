@@ -18,11 +18,12 @@ from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.disk import NodesFile, NodesFileInUse
 from miniredis.cluster.host import EngineEnvironment, settings_of
 from miniredis.cluster.protocol.node import ClusterNode, Link
-from miniredis.cluster.protocol.nodes_file import BadNodesFile, with_own_flag
+from miniredis.cluster.protocol.nodes_file import BadNodesFile, node_at
 from miniredis.cluster.protocol.participant import TICK_MS, Participant
 from miniredis.config.saved_text import NotText
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.old_formats.nodes import with_own_flag
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.server.listener import ListenFailed, bind_addresses, is_local_address, skip_optional
@@ -126,7 +127,9 @@ class ClusterService(Service):
     def _read_file(self, port: int) -> bytes:
         ours = settings_of(self.engine, port, self.engine.config.int("tls-port"))
 
-        def is_ours(node: ClusterNode) -> bool:
+        def is_ours(address: bytes) -> bool:
+            if (node := node_at(address)) is None:
+                return False
             has_ports = (node.port, node.tls_port) == (ours.port, ours.tls_port)
             return has_ports and (node.ip == ours.ip or is_local_address(node.ip.decode("latin-1")))
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.config.config import Config
+from miniredis.formats.dialects import Dialect
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.write_record import ChangeKind
@@ -45,12 +46,8 @@ class Client:
         self.is_own = client_id == 0
         #: Its commands are replayed, from the primary or the AOF: they do not repeat checks that were made there.
         self.is_replaying = False
-        #: The commands that it replays were logged by miniredis 0.1; see formats/first_release.py.
-        self.replays_first_release = False
-        #: The commands that it replays come from Redis 8.8 or later; see formats/newer_redis.py.
-        self.replays_newer_redis = False
-        #: Whether the commands are those of a release up to 0.4, in which no other key followed a RENAME.
-        self.replays_old_renames = False
+        #: Whose rules the commands follow that it replays.
+        self.dialect = Dialect.OWN
         #: It is another node of the cluster, which sends the keys of slots and their changes.
         self.takes_slots = False
         #: It is another node of the cluster, which receives the keys of slots on this connection.
@@ -61,12 +58,8 @@ class Client:
         return not (self.is_own or self.takes_slots or self.gives_slots)
 
     def follows_earlier_rules(self) -> bool:
-        """Whether a write of a built-in module has the meaning that it had up to miniredis 0.7.
-
-        Logs do not say which release wrote a command.  So every replayed write has that meaning, and a write is logged
-        only in a form for which both meanings agree.
-        """
-        return self.is_replaying and not self.replays_newer_redis
+        """Whether a write of a built-in module has the meaning of `Dialect.EARLIER`."""
+        return self.dialect is Dialect.EARLIER
 
     def sends_log(self) -> bool:
         """Whether its commands are those that a server has logged, which may encode what Redis has no command for."""

@@ -81,7 +81,7 @@ class Folder:
             self._refuse_running_redis()
         sharing.make_private_folder(self.private, trusts_mount=True)
         read_record(self.read(FORMAT_FILE))
-        if not os.path.exists(self.file("server.lock")):  # else an earlier release may have left it
+        if not os.path.exists(self.file("server.lock")):  # else the files may have another format
             self.record_format()
 
     def missing_folders(self) -> list[str]:

@@ -1,8 +1,7 @@
 """The record that says which format wrote some files, and which features a reader must know: `7 segments`.
 
-A reader refuses the files if it does not know a feature, whatever the number is.  The number selects the steps of an
-upgrade.  So a change that an older reader would misread needs a name in FEATURES, and that name must be in the record
-before a file makes use of it.
+A reader refuses the files if it does not know a feature, whatever the number is.  So a change that an older reader
+would misread needs a name in FEATURES, and that name must be in the record before a file makes use of it.
 
 Each set of files that is replaced or copied as a whole has its own record, which is committed with it:
 
@@ -11,17 +10,14 @@ Each set of files that is replaced or copied as a whole has its own record, whic
     the remembered settings                            the entry `format` of settings.json
     the locks and sockets of `miniredis.open`          .miniredis/format
 
-Redis, Valkey and releases before 0.6 skip the record, and drop it when they replace its file.  To make them refuse a
-log, use persistence/checkpoints/other_readers.py.  Only files without a record are examined for their release.
+Redis and Valkey skip the record, and drop it when they replace its file.  To make them refuse a log, use
+persistence/checkpoints/other_readers.py.  The package old_formats examines the files that have no record.
 """
 
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 from typing import Final, NamedTuple
-
-from miniredis.data_folder.disk import Disk
 
 FORMAT: Final = 7
 #: The base has no keys, and the first increments have one record for each, pages and retimings.
@@ -31,13 +27,8 @@ PENDING_PAGES: Final = "pending-pages"
 FEATURES: Final = frozenset({SEGMENTS, PENDING_PAGES})
 RECORD_LINE: Final = b"#FORMAT:"
 AUX_FIELD: Final = b"miniredis-format"
-#: The first line that a server of a release without records has logged, in any log-format.  It must begin the message:
-#: other lines quote keys and the names of clients.
-_BANNER: Final = re.compile(
-    rb'^(?:[0-9]+:[A-Z] [^*#"\n]+ [*#] |(?:pid=|\{)[^\n]*?message(?:=|": ?)")?miniredis 0\.([1-5])\.[0-9]+ \(',
-    re.MULTILINE,
-)
-_LOG_END_BYTES: Final = 4 << 20
+#: Begins the mark in each file of a log that names the release of the commands after it (formats/aof.py).
+RELEASE_WORD: Final = b"#RELEASE:"
 
 
 class NewerFormat(OSError):
@@ -64,14 +55,3 @@ def read_record(text: str) -> FormatRecord | None:
         reason = f"it has format {number}, with features that this miniredis does not know ({unknown})"
         raise NewerFormat(0, f"{reason}. Use a newer release")
     return FormatRecord(int(number), frozenset(features))
-
-
-def logged_format(disk: Disk, log_path: str) -> int:
-    """The format of the last release without records that has written to this text log; 0 if it names none."""
-    for path in (log_path, log_path + ".1"):
-        with suppress(OSError):
-            size = disk.size(path)
-            start = max(size - _LOG_END_BYTES, 0)
-            if size and (found := _BANNER.findall(disk.read_part(path, start, size - start))):
-                return int(found[-1])
-    return 0

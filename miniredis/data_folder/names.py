@@ -38,7 +38,7 @@ LOCK: Final = ".lock"
 SNAPSHOT_NOTE: Final = ".snapshot"
 USES: Final = ".uses"
 RESERVE: Final = ".reserve"
-#: Release 0.4 wrote this file, which only saved time.
+#: Nothing reads this file, so a start deletes it.
 KEY_MAP: Final = ".keymap"
 HISTORY: Final = ".history"
 #: A user adds this to the name of a log or a snapshot to do without it, as the manual and the refusals advise.

@@ -9,15 +9,10 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis.data_folder import names
-from miniredis.data_folder.folder import FORMAT_FILE, LOG_FILE, Directives, Folder
-from miniredis.data_folder.format_record import (
-    RECORD_LINE,
-    FormatRecord,
-    NewerFormat,
-    logged_format,
-    read_record,
-)
+from miniredis.data_folder.folder import FORMAT_FILE, Directives, Folder
+from miniredis.data_folder.format_record import FormatRecord, NewerFormat, read_record
 from miniredis.data_folder.names import FILE_NAMES
+from miniredis.data_folder.old_formats import settings as old_settings
 from miniredis.operating_system import sharing
 
 #: In the private folder.
@@ -27,8 +22,6 @@ CHECKSUM: Final = "checksum"
 RECORD: Final = "format"
 #: The entry that lists the settings that `open` applies, but no other server.
 OPEN_ONLY: Final = "open-only"
-#: Releases 0.7 to 0.9 stored maxmemory under this name if it stood beside hot-memory and a policy that evicts.
-HOT_MAXMEMORY: Final = "maxmemory-with-hot-memory"
 DEFAULT_DATABASES: Final = 16
 #: The settings that need the append-only file.
 LIMITS: Final = ("hot-memory", "maxdisk")
@@ -52,8 +45,9 @@ class DamagedSettings(Exception):
 def read_settings(folder: Folder) -> Directives:
     """Empty if the private folder is out of reach.  Raises `DamagedSettings`, `NewerFormat` and other `OSError`s."""
     found, record = _read(folder)
-    if record is None and (doubtful := _doubtful(folder, found)) and not _is_of_format_5(folder, found):
-        found[OPEN_ONLY] = [doubtful]
+    log = os.path.join(folder.path, file_name(found, "appenddirname"), file_name(found, "appendfilename"))
+    if record is None and (left := old_settings.only_for_open(folder, found, log + names.MANIFEST)):
+        found[OPEN_ONLY] = [left]
     return found
 
 
@@ -64,8 +58,7 @@ def _read(folder: Folder) -> tuple[Directives, FormatRecord | None]:
         stored = json.loads(folder.read(SETTINGS_FILE))
         if CHECKSUM not in stored or stored.pop(CHECKSUM) == _checksum(stored):
             record = read_record(word_of(stored, RECORD))
-            if HOT_MAXMEMORY in stored:
-                stored["maxmemory"] = stored[HOT_MAXMEMORY]
+            stored = old_settings.renamed(stored)
             found = {name: lines for name, lines in stored.items() if name in (*REMEMBERED, OPEN_ONLY)}
             if all(isinstance(lines[-1][0], str) for lines in found.values()):
                 return found, record
@@ -90,31 +83,10 @@ def open_only(settings: Directives) -> list[str]:
     return [name for name in settings if name in settings.get(OPEN_ONLY, [[]])[-1]]
 
 
-def _doubtful(folder: Folder, settings: Directives) -> list[str]:
-    """The settings that could evict or hide the data of a server that has ignored them, as those of release 0.4 did."""
-    log = os.path.join(names.LOG_FOLDER, names.PREFIX + names.MANIFEST)
-    has_own_data = {"dbfilename": names.SNAPSHOT, "appendfilename": log, "appenddirname": log}
-    found = [name for name, file in has_own_data.items() if os.path.exists(os.path.join(folder.path, file))]
-    if word_of(settings, "databases") in map(str, range(DEFAULT_DATABASES)):
-        found.append("databases")
-    return [name for name in (*found, "maxmemory") if name in settings]
-
-
-def _is_of_format_5(folder: Folder, settings: Directives) -> bool:
-    """Whether release 0.5 has used the folder, whose servers applied all settings."""
-    if settings.keys() & LIMITS or logged_format(folder.disk, os.path.join(folder.path, LOG_FILE)) == 5:
-        return True
-    prefix = os.path.join(folder.path, file_name(settings, "appenddirname"), file_name(settings, "appendfilename"))
-    with suppress(OSError, ValueError):
-        manifest = folder.disk.read_file(prefix + names.MANIFEST)
-        return RECORD_LINE not in manifest and names.SEGMENT.encode() in manifest
-    return False
-
-
 def keep_upgrade(folder: Folder, settings: Directives) -> None:
     """Store what `read_settings` has concluded from other files, before a server changes them.  Raises no OSError."""
     with suppress(OSError):
-        lacks_record = _doubtful(folder, settings) and _read(folder)[1] is None
+        lacks_record = old_settings.doubtful(folder, settings) and _read(folder)[1] is None
         if lacks_record and sharing.foreign_owner(folder.private) is None:
             folder.write(SETTINGS_FILE, settings_text(settings), is_lasting=True)
 

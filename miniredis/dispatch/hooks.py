@@ -8,6 +8,7 @@ from typing import Protocol
 
 from mypy_extensions import mypyc_attr
 
+from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.calls import Call
 from miniredis.dispatch.environment import EngineLog
@@ -146,10 +147,16 @@ class StorageHooks:
         self.has_readers = False
         #: Added by modules: the kinds of indexes that are saved beside the snapshot.
         self.index_files: list[IndexFile] = []
+        #: Set by modules: runs a command of a log with the code of the format that has this number.
+        self.run_older: Callable[[Context, list[bytes], int], object] = _no_modules
 
 
 def _no_reader(work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
     raise AssertionError("this server has no threads")
+
+
+def _no_modules(ctx: Context, argv: list[bytes], number: int) -> object:
+    raise AssertionError("this server has no modules")
 
 
 def _nothing_to_keep() -> bool:

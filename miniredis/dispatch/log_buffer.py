@@ -14,7 +14,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.sinks import LogSink
-from miniredis.formats.aof import annotation_word, encode_command
+from miniredis.formats.aof import annotation_word, encode_command, release_line
 from miniredis.keyspace.write_record import FOR_FILE, Replay
 from miniredis.resp.bytework import add_request
 
@@ -40,6 +40,7 @@ class LogBuffer(LogSink):
         self.annotations: dict[bytes, bytes] = {}
         #: The part of `appended` that annotations make up.
         self.annotated: int = 0
+        self._is_earlier: bool = False
 
     def concerns(self, audience: int) -> bool:
         return (audience & FOR_FILE) != 0
@@ -68,6 +69,12 @@ class LogBuffer(LogSink):
         self.annotations[annotation_word(line)] = line
         self.annotated += len(line)
         self._put(line)
+
+    def note_dialect(self, is_earlier: bool) -> None:
+        """Say whether the next commands may have the earlier dialect."""
+        if is_earlier != self._is_earlier:
+            self._is_earlier = is_earlier
+            self.annotate(release_line("") if is_earlier else release_line())
 
     def command_bytes(self) -> int:
         return self.appended - self.annotated

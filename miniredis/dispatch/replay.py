@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.data_folder.old_formats.older_log import OlderLog
 from miniredis.datatypes.table import UnavailableValue, UnreadableValue
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.own_commands import begin_replay, look_up_for
 from miniredis.formats.aof import COMMAND, END, NEED_INPUT, TORN, AofReader
+from miniredis.formats.dialects import Dialect
 from miniredis.formats.errors import FormatError, MissingDatabase
-from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments
 from miniredis.keyspace.segments.segment import WHOLE_VALUE, WRONG_CHECKSUM
 from miniredis.resp.errors import ReplyError, internal_error, no_lua
 
@@ -33,23 +34,24 @@ def _trim_for(name: bytes, argv: list[bytes]) -> list[bytes] | None:
 class LogReplay:
     """Runs commands as they are read, and a transaction when its EXEC is read; replies are discarded."""
 
-    def __init__(self, engine: Engine) -> None:
+    def __init__(self, engine: Engine, older: OlderLog | None = None) -> None:
         self.commands: int = 0
         self.failures: int = 0
-        #: The offset in the file up to which miniredis 0.1 wrote it.
-        self.first_release_end: int = 0
         #: If set, it gets the database and each command first, and returns whether it has dealt with that.
         self.intercept: Callable[[int, list[bytes]], bool] | None = None
         self._engine: Engine = engine
         self._session: Session = engine.own_session(ClientConnection())
         begin_replay(self._session)
         self._block: list[list[bytes]] | None = None
+        self._older: OlderLog = older or OlderLog()
+        self._is_segment: bool = False
+        #: If the present command or transaction is older: the offset of its end.
+        self._older_end: int = 0
 
-    def begin(self, has_old_renames: bool = False) -> None:
-        """Start a new file: database 0, no transaction."""
+    def begin(self, is_segment: bool) -> None:
+        """Start a new file: database 0, no transaction.  A segment only restores values, so it needs no mark."""
         self._session.context.db = self._engine.keyspace.databases[0]
-        self._session.replays_first_release = False
-        self._session.replays_old_renames = has_old_renames
+        self._is_segment = is_segment
         self._block = None
 
     def run(self, log: AofReader, most: int) -> int:
@@ -65,8 +67,10 @@ class LogReplay:
                 continue
             if log.has_upcoming:
                 session.context.db.fetch(log.upcoming())
-            if self.first_release_end > 0:
-                session.replays_first_release = log.offset() <= self.first_release_end
+            if log.release or self._is_segment:
+                session.dialect = Dialect.OWN
+            else:
+                session.dialect, self._older_end = Dialect.EARLIER, log.offset()
             self._take(log.argv)
         return COMMAND
 
@@ -78,25 +82,18 @@ class LogReplay:
         elif length == 4 and self._block is not None and name.upper() == b"EXEC":
             block = self._block
             self._block = None
-            self._run_block(block)
+            for each in block:
+                self._run(each)
         elif self._block is not None:
             self._block.append(argv)
         elif self.intercept is None or not self.intercept(self._session.context.db.index, argv):
             self._run(argv)
 
-    def _run_block(self, block: list[list[bytes]]) -> None:
-        session = self._session
-        is_first_release = session.replays_first_release
-        for argv in block:
-            self._run(argv)
-            session.replays_first_release = is_first_release or (len(argv) == 2 and argv == NEXT_IS_FIRST_RELEASE)
-        session.replays_first_release = is_first_release
-
     def _run(self, argv: list[bytes]) -> None:
         self.commands += 1
-        if self._session.replays_first_release:
-            argv = with_default_arguments(argv)
-        reply = self._engine.execute(self._session, argv)
+        engine, session = self._engine, self._session
+        number = self._older.format_of(argv, self._older_end) if session.follows_earlier_rules() else 0
+        reply = engine.storage.run_older(session.context, argv, number) if number else engine.execute(session, argv)
         if isinstance(reply, ReplyError):
             self._check_failure(argv, reply)
 

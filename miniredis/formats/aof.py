@@ -2,9 +2,13 @@
 
 The line `#TS:<unix seconds>` is the time at which the following commands were written.  The command `PING #CRC64:<16
 hex digits>:<bytes>` contains the checksum of that many bytes before it, back to the previous checksum or the start of
-the text.  For any server it is a normal PING without effect, even if redis-cli --pipe sends the file.  The first
-release wrote the same text in a line of its own.  The annotations of asynchronous replication, `#HASDATA` and
-`#OFFSET`, are the arguments of a PING too.
+the text.  For any server it is a normal PING without effect, even if redis-cli --pipe sends the file.  The same
+text is also read as a line of its own.  The annotations of asynchronous replication, `#HASDATA` and `#OFFSET`, are the
+arguments of a PING too.
+
+So is `#RELEASE:<version>`, which a server writes before the first command that it adds to a file.  The commands before
+the first such mark have the earlier dialect (dialects.py).  So have those after a mark without a version, with which a
+replica begins to log a stream of that dialect.
 
 With aof-history-seconds there are time marks, `#HISTORY:<begin|time|end>:<unix seconds>`.  Unlike `#TS` they show where
 commands may have been written without them: before a `begin`, and after the last mark.
@@ -28,6 +32,8 @@ from typing import Final
 
 from mypy_extensions import i64
 
+from miniredis import __version__
+from miniredis.data_folder.format_record import RELEASE_WORD
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.resp.bytework import release_requests, split_requests
@@ -68,6 +74,7 @@ _HAS_DATA_WORD: Final = b"#HASDATA:"
 HAS_DATA_FIELD: Final = b"miniredis-has-data"
 #: The replication offset after the commands before this annotation.
 _OFFSET_WORD: Final = b"#OFFSET:"
+_IN_PING: Final = (_CHECKSUM_WORD, _HAS_DATA_WORD, _OFFSET_WORD, RELEASE_WORD)
 _OFFSET: Final = re.compile(rb"#OFFSET:([0-9]{1,18})\Z")
 _TIMESTAMP: Final = re.compile(rb"#TS:([0-9]{1,18})\Z")
 MARK_BEGIN: Final = b"begin"
@@ -103,6 +110,10 @@ def offset_line(offset: int) -> bytes:
     return encode_command([b"PING", _OFFSET_WORD + b"%d" % offset])
 
 
+def release_line(release: str = __version__) -> bytes:
+    return encode_command([b"PING", RELEASE_WORD + release.encode()])
+
+
 def annotation_word(line: bytes) -> bytes:
     """The kind of an annotation, such as #OFFSET."""
     return line[line.find(b"#") : line.find(b":")]
@@ -118,11 +129,6 @@ def timestamp_line(now_s: int) -> bytes:
 
 def history_line(kind: bytes, now_s: int) -> bytes:
     return b"#HISTORY:%b:%d\r\n" % (kind, now_s)
-
-
-def checksum_line(crc: int, covered: int) -> bytes:
-    """The checksum in the format of the first release."""
-    return b"#CRC64:%016x:%d\r\n" % (crc, covered)
 
 
 def checksum_record(crc: int, covered: int) -> bytes:
@@ -169,6 +175,8 @@ class AofReader:
         self.sync_position: bytes = b""
         #: The value of the last annotation on `HAS_DATA_FIELD`.
         self.has_data: bytes = b""
+        #: The release in the last mark; empty if there is none.
+        self.release: bytes = b""
         #: The last replication offset that was annotated, or -1.
         self.stream_offset: int = -1
         #: The bytes of the file that this offset includes, or that are no commands.
@@ -350,7 +358,7 @@ class AofReader:
 
     def _take_command(self, argv: list[bytes], end: int) -> int:
         """The event for a command that ends at this position."""
-        if len(argv) == 2 and argv[0] == b"PING" and argv[1].startswith((_CHECKSUM_WORD, _HAS_DATA_WORD, _OFFSET_WORD)):
+        if len(argv) == 2 and argv[0] == b"PING" and argv[1].startswith(_IN_PING):
             return self._take_annotation(argv[1], end)
         self.argv = argv
         self._position = end
@@ -415,6 +423,8 @@ class AofReader:
             self.sync_position = line[len(_POSITION_WORD) :]
         if line.startswith(_HAS_DATA_WORD):
             self.has_data = line[len(_HAS_DATA_WORD) :]
+        if line.startswith(RELEASE_WORD):
+            self.release = line[len(RELEASE_WORD) :]
         found = _OFFSET.match(line)
         if found is not None:
             self.stream_offset, self.uncounted_bytes = int(found[1]), self._base + end

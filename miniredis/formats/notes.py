@@ -1,6 +1,6 @@
 """Notes: named texts that are replicated and saved with the keys, such as the slots that a shard owns.
 
-Redis, Valkey and earlier releases must accept the stream and the files.  So a note is the message of a PING in a log,
+Redis and Valkey must accept the stream and the files.  So a note is the message of a PING in a log,
 and an aux field in an RDB file; those servers ignore both.  Only a cluster node keeps notes.
 """
 

@@ -1,19 +1,15 @@
 """The framing of side files, which only save time and may be deleted: key lists, uses of keys, saved indexes.
 
-    a line that names the kind and its version, the content, CRC64 of both (8 bytes, little-endian)
-
-Release 0.4 ended saved indexes with SHA-256 instead.
+a line that names the kind and its version, the content, CRC64 of both (8 bytes, little-endian)
 """
 
 from __future__ import annotations
 
-from hashlib import sha256
 from typing import Final
 
 from miniredis.formats.crc64 import crc64
 
 CHECKSUM_BYTES: Final = 8
-RELEASED_CHECKSUM_BYTES: Final = 32
 
 
 def footer(crc: int) -> bytes:
@@ -29,9 +25,5 @@ def content_end(magic: bytes, data: bytes) -> int:
     """The offset at which the content of a file ends; -1 if it is damaged, or of another kind or version."""
     if not data.startswith(magic) or len(data) < len(magic) + CHECKSUM_BYTES:
         return -1
-    view = memoryview(data)
-    if data.endswith(footer(crc64(view[:-CHECKSUM_BYTES]))):
-        return len(data) - CHECKSUM_BYTES
-    if data.endswith(sha256(view[:-RELEASED_CHECKSUM_BYTES]).digest()):
-        return len(data) - RELEASED_CHECKSUM_BYTES
-    return -1
+    is_sound = data.endswith(footer(crc64(memoryview(data)[:-CHECKSUM_BYTES])))
+    return len(data) - CHECKSUM_BYTES if is_sound else -1

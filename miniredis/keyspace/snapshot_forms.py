@@ -16,7 +16,7 @@ from miniredis.datatypes.records import END, ColdValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
-from miniredis.formats.aof import checksum_record, encode_command, timestamp_line
+from miniredis.formats.aof import checksum_record, encode_command, release_line, timestamp_line
 from miniredis.formats.codecs.set_codec import TYPE_EXPIRY
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.large_values import large_value
@@ -321,7 +321,7 @@ class CommandForm(Form):
     def __init__(self, keyspace: Keyspace, functions: list[bytes], now_s: int, checksums: bool) -> None:
         super().__init__(keyspace, compress=False)
         self._checksums: bool = checksums
-        self._next: bytes = b"" if now_s < 0 else timestamp_line(now_s)  # precedes the next records
+        self._next: bytes = (b"" if now_s < 0 else timestamp_line(now_s)) + release_line()  # precedes the next records
         self._functions: list[bytes] = functions[:]
         self._beside: list[list[bytes]] = [
             command for aux in self.registry.module_aux.values() for command in aux.commands()

@@ -124,8 +124,6 @@ class Module:
         self.directives = list(directives)
         self.start = start
         self.stop = stop
-        #: For built-in modules: by name, the code that replays a command as miniredis 0.1 ran it.
-        self.first_release: Mapping[bytes, Callable[[Context, list[bytes]], object]] = {}
 
 
 class ModuleEvents(EventSink):

@@ -15,6 +15,7 @@ import importlib
 from collections.abc import Callable
 from functools import partial
 
+from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command, add_category
 from miniredis.config.config import SetFailed, may_be_of_module
 from miniredis.config.module_libraries import is_known_library, library_name, read_arguments
@@ -23,7 +24,6 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.hooks import ModuleList
 from miniredis.modules.api import LoadRefused, Module, ModuleServer, ModuleServers, refuse_coroutine
 from miniredis.modules.builtin import BUILT_IN, BuiltIn
-from miniredis.modules.by_release import ByRelease
 from miniredis.modules.files import import_file, is_file_name
 from miniredis.modules.measuring import Measure
 from miniredis.modules.stored_commands import stored_commands
@@ -82,6 +82,12 @@ def import_module(built_in: BuiltIn) -> Module:
     return found
 
 
+def _run_older(ctx: Context, argv: list[bytes], number: int) -> object:
+    from miniredis.modules.old_formats import commands  # it imports three modules, and few logs need it
+
+    return commands.run(ctx, argv, number)
+
+
 class Loaded(ModuleServer):
     """A loaded module, with the functions that remove it from the server."""
 
@@ -114,6 +120,7 @@ class LoadedModules(ModuleServers):
         engine.commands.import_commands = self._import_commands
         engine.commands.list_unused = self._list_unused
         engine.keyspace.values.import_type = self._import_type
+        engine.storage.run_older = _run_older
         engine.config.add_built_in = self._add_directives
         self._built_in = list(self.unused.values())
         self._list_modules()
@@ -397,11 +404,8 @@ def _runnable(command: Command, loaded: Loaded) -> Command:
     twin = command.copy()
     if command.code is None:
         return twin
-    old = loaded.module.first_release.get(command.full_name)
     if loaded.built_in is None:
         twin.run = UserCode(command.code, command.full_name.decode())
-    elif old is not None:
-        twin.run = ByRelease(old, command.code).run
     twin.code = twin.run
     return twin
 

@@ -9,5 +9,5 @@ asserts their states, and tests call it between turns of the reactor.
     persistence/snapshots.py      the RDB file and the save points
     persistence/snapshot_note.py  which RDB files belong to the log
     data_folder/format_record.py  the format of a set of files, and the features that a reader must know
-    persistence/upgrades.py       the steps for a log without that record
+    data_folder/old_formats       the steps for older files
 """

@@ -40,13 +40,13 @@ from miniredis.data_folder.format_record import (
     NewerFormat,
     read_record,
 )
+from miniredis.data_folder.old_formats.older_log import OlderLog
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.replay import LogReplay
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError, MissingDatabase
-from miniredis.formats.first_release import FirstReleaseScan, is_first_release_base
 from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.segments.pages.assembly import Assembly
 from miniredis.keyspace.snapshot import LOADED, NEED_INPUT, SnapshotLoader
@@ -107,8 +107,6 @@ class LoadedFile:
     uncovered: int = 0
     uncovered_crc: int = 0
     sequence: int = 0
-    #: Whether its commands are replayed as release 0.4 ran them; see upgrades.py.
-    has_old_renames: bool = False
 
     def is_segment(self) -> bool:
         """Also true for the swaps that follow the segments."""
@@ -118,7 +116,7 @@ class LoadedFile:
 class Loading:
     """Load files in order: call `step` until it returns True."""
 
-    def __init__(self, engine: Engine, disk: Disk, files: list[LoadedFile]) -> None:
+    def __init__(self, engine: Engine, disk: Disk, files: list[LoadedFile], older: OlderLog) -> None:
         self.engine: Engine = engine
         self.disk: Disk = disk
         #: The base of segments has no keys, and follows them here: modules expect the keys before their own data.
@@ -151,15 +149,13 @@ class Loading:
         self._copy: int = -1
         self._snapshot: SnapshotLoader | None = None
         self._log: AofReader | None = None
-        #: While set, the file is searched for signs of the first release, through a descriptor of its own.
-        self._scan: FirstReleaseScan | None = None
-        self._scanned: int = -1
-        #: Whether what was read so far counts as written by the first release, although it has no checksums.
-        self.is_unmarked_first_release: bool = False
+        self.older: OlderLog = older
+        #: The steps that examine a file before its commands run.
+        self._scan: Iterator[None] | None = None
         self._keys_before: int = 0
         #: The size of the log's current file without the zero bytes at its end.
         self._text_end: int = 0
-        self._replay: LogReplay = LogReplay(engine)
+        self._replay: LogReplay = LogReplay(engine, older)
 
     def eta_s(self) -> int:
         """Estimated seconds until everything is loaded; -1 if unknown."""
@@ -193,7 +189,7 @@ class Loading:
             elif self._snapshot is not None:
                 self._step_snapshot(file, self._snapshot)
             elif self._scan is not None:
-                self._step_scan(self._scan)
+                self._scan = self._scan if next(self._scan, True) is None else None
             else:
                 assert self._log is not None
                 self._step_log(file, self._log)
@@ -240,6 +236,9 @@ class Loading:
             return remedies.cut(file.manifest)
         return remedies.without_log(file.manifest)
 
+    def has_failures(self) -> bool:
+        return self._replay.failures > 0
+
     def has_read_all(self) -> bool:
         return self._place >= len(self.files)
 
@@ -253,7 +252,6 @@ class Loading:
         if self._descriptor >= 0:
             self.disk.close(self._descriptor)
             self._descriptor = -1
-        self._end_scan()
         if self._copy >= 0:  # an incomplete copy is deleted
             self.disk.close(self._copy)
             self._copy = -1
@@ -273,7 +271,7 @@ class Loading:
         self._descriptor = disk.open_read(file.path)
         self._snapshot = None
         self._log = None
-        self._replay.begin(file.has_old_renames)
+        self._replay.begin(file.is_segment())
         self._replay.intercept = self._assembly.take if file.is_segment() else None
         file.identity = disk.identity(file.path)
         if file.copy_path:
@@ -306,21 +304,9 @@ class Loading:
         log.feed(first)
         self._log = log
         self._snapshot = None
-        self._replay.first_release_end = 0
-        if base < file.size:
-            self._scanned = self.disk.open_read(file.path)
-            self._scan = FirstReleaseScan(base, self.is_unmarked_first_release)
-
-    def _step_scan(self, scan: FirstReleaseScan) -> None:
-        if scan.feed(self.disk.read(self._scanned, CHUNK)):
-            self._replay.first_release_end = scan.end
-            self.is_unmarked_first_release = scan.is_open_ended
-            self._end_scan()
-
-    def _end_scan(self) -> None:
-        if self._scan is not None:
-            self._scan = None
-            self.disk.close(self._scanned)
+        if base < file.size and not file.is_segment():
+            chunks = (self.disk.read_part(file.path, at, CHUNK) for at in range(0, file.size, CHUNK))
+            self._scan = self.older.scan(chunks, base)
 
     def _read_more(self) -> bytes:
         chunk = self.disk.read(self._descriptor, CHUNK)
@@ -386,7 +372,7 @@ class Loading:
             if file.is_log and CHECKPOINT_FIELD in loader.aux:
                 self._finish_file()  # the rest is for other servers (checkpoints/other_readers.py)
             elif file.is_log:
-                self.is_unmarked_first_release = is_first_release_base(loader.aux, loader.reader.version)
+                self.older.note_base(loader.aux, loader.reader.version)
                 base = loader.reader.offset()
                 self._begin_log(file, base, loader.reader.rest())
             else:

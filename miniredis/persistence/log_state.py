@@ -3,8 +3,7 @@
     <base>.<sequence>.<size>.<increment>
 
 <base> and <increment> are fingerprints: of the base, and of the first <size> bytes of the last increment that has any.
-Names and sizes alone would not do, since the logs of two servers often agree in them.  Releases up to 3299fbaa wrote
-`<CRC64 of the manifest>-<size of the last file>`.
+Names and sizes alone would not do, since the logs of two servers often agree in them.
 """
 
 from __future__ import annotations
@@ -17,6 +16,7 @@ from functools import lru_cache
 from typing import Final
 
 from miniredis.data_folder.disk import Disk
+from miniredis.data_folder.old_formats.log_states import older_state
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import Manifest, ManifestEntry, parse_manifest
@@ -108,7 +108,9 @@ class LogOnDisk:
 
     def is_at(self, state: bytes) -> bool:
         """Whether there is a log, and it has this state."""
-        return bool(state) and state in (self.state(), self._released_state())
+        files = self._manifest.files() if self._manifest is not None else []
+        older = older_state(crc64(self._text or b""), self._size(files[-1])) if files else b""
+        return bool(state) and state in (self.state(), older)
 
     def has_passed(self, state: bytes) -> bool:
         """Whether the log has this state, or had it and has only grown since."""
@@ -117,10 +119,6 @@ class LogOnDisk:
             return False
         entry = next((each for each in manifest.increments if each.sequence == int(found[1])), None)
         return self._state_at(manifest, entry, int(found[2])) == state
-
-    def may_have_passed(self, state: bytes) -> bool:
-        """As `has_passed`, but also true for the earlier form of a state, which cannot be checked."""
-        return b"-" in state or self.has_passed(state)
 
     def ends_before(self, state: bytes) -> bool:
         """Whether this log has had that state, and has lost its end since."""
@@ -149,10 +147,6 @@ class LogOnDisk:
         if increment is None:
             return b"%08x.0.0.%08x" % (base, 0)
         return b"%08x.%d.%d.%08x" % (base, increment.sequence, size, self._fingerprint(increment, size))
-
-    def _released_state(self) -> bytes:
-        files = self._manifest.files() if self._manifest is not None else []
-        return b"%016x-%d" % (crc64(self._text or b""), self._size(files[-1])) if files else b""
 
     def _fingerprint(self, entry: ManifestEntry, size: int) -> int:
         path = self._path(entry)

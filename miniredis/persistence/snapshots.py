@@ -248,8 +248,7 @@ class Snapshots:
     def is_kept_beyond_maxdisk(self) -> bool:
         """Whether a stop replaces the file although maxdisk has no room for it.
 
-        No save point writes a file of more than half of maxdisk.  So it is from SAVE, or from release 0.5, whose stops
-        always wrote it: somebody relies on it.
+        No save point writes a file of more than half of maxdisk.  So somebody has asked for it, and relies on it.
         """
         config = self.engine.config
         if config.save_points() and config.int("maxdisk") and not config.int("hot-memory"):

@@ -36,13 +36,16 @@ from enum import Enum, auto
 from typing import Final
 
 from miniredis.data_folder.disk import Disk
-from miniredis.data_folder.folder import SYNCED_NOTE, Folder
+from miniredis.data_folder.folder import LOG_FILE, SYNCED_NOTE, Folder
 from miniredis.data_folder.names import HISTORY, REPLACED
+from miniredis.data_folder.old_formats import renames
+from miniredis.data_folder.old_formats.log_states import is_older_state
+from miniredis.data_folder.old_formats.older_log import OlderLog
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import parse_manifest
 from miniredis.formats.rdb_file import RdbReader
-from miniredis.persistence import remedies, upgrades
+from miniredis.persistence import remedies
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.loading import LoadedFile, LoadError
 from miniredis.persistence.snapshot_note import PASSED_OVER
@@ -84,21 +87,23 @@ class StartFiles:
         self.has_unread_log: bool = False
         #: preload-file was loaded; all other files are unread.
         self.is_preloaded: bool = False
+        self.older: OlderLog = OlderLog()
 
     def choose(self) -> list[LoadedFile]:
         """The files to load, in order.  Raises LoadError if they cannot be determined."""
         files = self._newest()
-        if not files or not files[0].is_log or self.is_preloaded or not upgrades.depends_on_release(self.log_files):
+        manifest, config = self.log_files.manifest, self._config
+        if not files or not files[0].is_log or self.is_preloaded or manifest.record is not None or manifest.segments:
+            return files
+        if not renames.may_rename_series(self.disk, [self.log_files.path(each.name) for each in manifest.increments]):
             return files
         if self.is_snapshot_current():
-            self._log("notice", f"{self.snapshots.path()} is loaded in place of the log of an earlier release")
-            return [self._snapshot(self.snapshots.path(), becomes_base=self._config.flag("appendonly"))]
-        if not (number := upgrades.last_format(self.log_files)):
-            self._log("warning", upgrades.UNKNOWN_RENAMES)
-        elif number <= upgrades.LAST_WITH_OLD_RENAMES:
-            self._log("warning", upgrades.OLD_RENAMES.format(number))
-        for file in files:
-            file.has_old_renames = 0 < number <= upgrades.LAST_WITH_OLD_RENAMES
+            self._log("notice", f"{self.snapshots.path()} is loaded in place of the older log, whose data it has")
+            return [self._snapshot(self.snapshots.path(), becomes_base=config.flag("appendonly"))]
+        text_logs = [os.path.join(config.string("dir"), name) for name in (config.string("logfile"), LOG_FILE) if name]
+        self.older.has_old_renames, warning = renames.judge(self.disk, text_logs)
+        if warning:
+            self._log("warning", warning)
         return files
 
     def _newest(self) -> list[LoadedFile]:
@@ -157,7 +162,8 @@ class StartFiles:
             return Relation.OLDER
         if log.has_record():
             return Relation.TOUCHED if note.has_bytes_of(path) else Relation.FOREIGN
-        return Relation.OLDER if kind == b"on" and log.may_have_passed(state) else Relation.UNKNOWN
+        may_have_passed = is_older_state(state) or log.has_passed(state)
+        return Relation.OLDER if kind == b"on" and may_have_passed else Relation.UNKNOWN
 
     def _refuse_rival(self, path: str, relation: Relation) -> None:
         """Raises LoadError if the user may want the RDB file in place of the log."""

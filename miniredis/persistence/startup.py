@@ -11,11 +11,11 @@ from typing import Final
 
 from miniredis.data_folder import names
 from miniredis.data_folder.folder import Folder
+from miniredis.data_folder.old_formats.older_log import OlderLog
 from miniredis.data_folder.settings import demand_known_format
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.formats.aof import HAS_DATA_FIELD
-from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.persistence.live_log import UNREAD_LOG, LiveLog
@@ -54,7 +54,7 @@ class Startup:
             files = self.start_files.choose()
             if self.checkpoints.room.hot_memory:  # the load will write segments into the log's directory
                 self._set_aside_unread()
-            loading = Loading(self.engine, self.disk, files)
+            loading = Loading(self.engine, self.disk, files, self.start_files.older)
         except OSError as problem:
             raise inaccessible(problem, self.files.folder()) from None
         loading.functions = self.snapshots.functions
@@ -107,16 +107,24 @@ class Startup:
         if engine.config.flag("appendonly"):
             try:
                 self._open_log(loading.files)
-                if loading.is_unmarked_first_release and self.live.log is not None:
-                    self.live.log.append(0, END_OF_FIRST_RELEASE, None)
             except OSError as problem:
                 raise inaccessible(problem, self.files.folder()) from None
+            self._convert(loading)
         self.live.note_snapshot()
         self.checkpoints.load_uses()
         self.checkpoints.room.outdate()
         if not self.checkpoints.is_passive:
             engine.config.follow(["aof-history-seconds", "appendonly"], self.history.warn_without_log)
             engine.config.follow(["hot-memory", "save"], self.snapshots.warn_if_not_kept)
+
+    def _convert(self, loading: Loading) -> None:
+        """Replace a log with older commands of modules, unless that is done, unwanted, or would hide a failure."""
+        older = loading.older
+        is_replaced = older.has_old_renames or self.start_files.is_preloaded
+        may_rewrite = self.engine.config.int("auto-aof-rewrite-percentage") > 0 and not self.checkpoints.is_passive
+        if older.has_module_commands and may_rewrite and not is_replaced and not loading.has_failures():
+            self.engine.log("notice", "The append only file has commands of another server or release: rewriting it")
+            self.rewriter.schedule()
 
     def _is_saved_by_redis(self, snapshot: str) -> bool:
         """Whether a running Redis may save to this file too; that is logged.
@@ -156,7 +164,7 @@ class Startup:
             loaded = []  # these files are not our log: start a new one with its own base
             if not self.checkpoints.store.segments:
                 self._set_aside_unread()
-        if loaded and loaded[0].has_old_renames:  # new commands must not follow them
+        if loaded and self.start_files.older.has_old_renames:  # no later start could tell
             loaded[0].copy_path = files.temporary_path(os.getpid())
             self.snapshots.write(loaded[0].copy_path, is_log_base=False)
         if loaded and loaded[0].copy_path:
@@ -236,7 +244,7 @@ class Startup:
             self.files.open()
         if self.files.manifest.is_empty():
             raise LoadError(f"{self.files.manifest_path()} names no files")
-        loading = Loading(engine, self.disk, self.files.to_load())
+        loading = Loading(engine, self.disk, self.files.to_load(), OlderLog())
         loading.functions = self.snapshots.functions
         policy = EXPIRE_HIDE if engine.role.is_replica else EXPIRE_DELETE
         own = SetAside(engine, self.snapshots.functions)

@@ -23,6 +23,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_STREAM_WAITS
 from miniredis.dispatch.problems import without_user_data
 from miniredis.formats.aof import encode_command
+from miniredis.formats.dialects import Dialect
 from miniredis.replication.handshake import NO_SUCCESSOR, Handshake, introduce
 from miniredis.replication.history import History
 from miniredis.replication.incoming import Incoming
@@ -125,10 +126,8 @@ class PrimaryConnection(ConnectionUser):
         self.failover_refused: Callable[[str], None] = lambda reason: None
         #: Restores the role that we had before REPLICAOF; None once another server has answered.
         self.undo_order: Callable[[], None] | None = None
-        #: Whether the stream comes from miniredis 0.1; see formats/first_release.py.
-        self.follows_first_release: bool = False
-        #: Whether the stream comes from Redis 8.8 or later; see formats/newer_redis.py.
-        self.follows_newer_redis: bool = False
+        #: Whose rules the commands of the stream follow.
+        self.dialect: Dialect = Dialect.OWN
         #: Whether clients may have changed the data of this replica.
         self.may_differ: Callable[[], bool] = lambda: False
         #: Callbacks for the other parts of replication.

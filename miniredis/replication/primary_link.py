@@ -8,9 +8,8 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.forkless import POLL_S, forkless_snapshots
 from miniredis.dispatch.gates import GATE_BUSY, GATE_SNAPSHOT, GATE_STREAM_WAITS
 from miniredis.formats.aof import HAS_DATA_FIELD
+from miniredis.formats.dialects import Dialect, dialect_after
 from miniredis.formats.errors import FormatError
-from miniredis.formats.first_release import is_first_release_sync
-from miniredis.formats.newer_redis import precedes_newer_redis
 from miniredis.replication.connection import LinkState, PrimaryConnection
 from miniredis.replication.handshake import FOLLOWS_NODE, HAS_LAST_COPY, Outcome, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
@@ -168,18 +167,17 @@ class PrimaryLink(PrimaryConnection):
         """Continue after +CONTINUE: the primary has our history and sends what we lack."""
         history = self.history
         self.asks_failover = False
-        if self.follows_first_release and replication_id and replication_id != history.id:
-            history.is_whole = False
-            self.retry("Another master continues the stream of miniredis 0.1: only a full sync shows its version.")
-            return
         # rare: a replica continues its stream
         self.engine.log("notice", "Successful partial resynchronization with master.")
         if replication_id and replication_id != history.id:
             # rare: a replica continues with a new primary
             history.rename(replication_id)
-            self.follows_newer_redis = False  # the new primary may be a miniredis
+            if self.dialect is Dialect.NEWER_REDIS:  # the new primary may be any server
+                self.dialect = Dialect.EARLIER
             self.engine.log("warning", f"Master replication ID changed to {replication_id.decode('latin-1')}")
             self.on_renamed()
+        if self.dialect is Dialect.OWN and not origin:  # only a miniredis sends that
+            self.dialect = Dialect.EARLIER
         history.origin = origin or history.origin
         history.open_backlog()
         self._begin_stream(is_full=False)
@@ -188,8 +186,7 @@ class PrimaryLink(PrimaryConnection):
         if self.guard is not None:
             self.guard.synchronised(is_full=is_full)
         session = self._new_session()
-        session.replays_first_release = self.follows_first_release
-        session.replays_newer_redis = self.follows_newer_redis
+        session.dialect = self.dialect
         databases = self.engine.keyspace.databases
         session.context.db = databases[self.db_index if self.db_index < len(databases) else 0]
         history = self.history
@@ -303,8 +300,7 @@ class PrimaryLink(PrimaryConnection):
         self.on_new_history()
         history = self.history
         aux = incoming.aux()
-        self.follows_first_release = is_first_release_sync(aux)
-        self.follows_newer_redis = precedes_newer_redis(aux)
+        self.dialect = dialect_after(aux)
         target = self._target_id or aux.get(b"repl-id", b"")
         offset = self._target_offset if self._target_offset >= 0 else (parse_int64(aux.get(b"repl-offset", b"")) or 0)
         history.take_over(target or history.id, offset)

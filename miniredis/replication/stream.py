@@ -27,7 +27,6 @@ from miniredis.dispatch.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.dispatch.problems import without_user_data
 from miniredis.dispatch.write_refusals import disk_refuses_writes
-from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.replication.problems import REPLICA_DIFFERS
 from miniredis.resp.encoder import command_size
@@ -122,6 +121,8 @@ class PrimaryStream:
             # Only the primary decides when keys expire.
             keyspace.set_expire_policy(EXPIRE_IGNORE)
         session.active_ms = keyspace.clock.steady_ms
+        if engine.replying.log_buffer is not None:
+            engine.replying.log_buffer.note_dialect(session.follows_earlier_rules())
         timer = engine.timer
         timer.begin(session)
         more = False
@@ -264,8 +265,6 @@ class PrimaryStream:
         return command is not None and bool(command.flags & WRITE)
 
     def _run(self, argv: list[bytes]) -> None:
-        if self.session.replays_first_release:
-            argv = with_default_arguments(argv)
         dirty = self.engine.effects.dirty
         reply = self.engine.execute(self.session, argv)
         if isinstance(reply, ReplyError):
@@ -295,7 +294,7 @@ class PrimaryStream:
     def _check_block(self, block: list[list[bytes]]) -> None:
         """Set `failure` if it is known before the first change that a command of the transaction would stop it."""
         engine = self.engine
-        for argv in block if not self.session.replays_first_release else []:
+        for argv in block:
             if self._look_up(argv) is None and not self._may_fail(argv, is_explained=True):
                 self._run(argv)  # for the engine's error
                 return

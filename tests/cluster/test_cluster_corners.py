@@ -13,8 +13,9 @@ from miniredis.cluster.protocol import messages
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.messages import Fail, Gossip, Ping, PingKind, Publish, Update, Vote, VoteRequest
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, PRIMARY, ClusterNode, Link
-from miniredis.cluster.protocol.nodes_file import own_id, with_own_flag
+from miniredis.cluster.protocol.nodes_file import own_id
 from miniredis.config.config import Config
+from miniredis.data_folder.old_formats.nodes import with_own_flag
 from miniredis.testing.memory import MemoryServer
 
 from cluster.harness import MemoryCluster, MemoryLink, MemoryNode, alone, formed, nodes_of, quick_config
@@ -397,6 +398,6 @@ def test_a_node_that_meets_itself_keeps_its_name_its_address_and_its_slots() -> 
 def test_only_a_single_line_with_our_address_gets_the_flag_myself() -> None:
     lines = [b"%b 10.0.0.%d:6379@16379 master - 0 0 0 connected" % (b"%d" % n * 40, n) for n in (1, 2)]
     text = b"\n".join([*lines, b"vars currentEpoch 0 lastVoteEpoch 0\n"])
-    mended = with_own_flag(text, lambda node: node.ip == b"10.0.0.2")
-    assert own_id(mended) == b"2" * 40 and with_own_flag(mended, lambda node: node.ip == b"10.0.0.1") == mended
-    assert with_own_flag(text, lambda node: True) == with_own_flag(text, lambda node: False) == text
+    mended = with_own_flag(text, lambda address: address.startswith(b"10.0.0.2:"))
+    assert own_id(mended) == b"2" * 40 and with_own_flag(mended, lambda address: b".1:" in address) == mended
+    assert with_own_flag(text, lambda address: True) == with_own_flag(text, lambda address: False) == text

@@ -7,6 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from miniredis.data_folder.old_formats.older_log import checksum_line
 from miniredis.formats import aof
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
@@ -41,7 +42,7 @@ def read(
 Checksum = Callable[[int, int], bytes]
 
 
-def batch(*commands: list[bytes], checksum: Checksum = aof.checksum_line) -> bytes:
+def batch(*commands: list[bytes], checksum: Checksum = checksum_line) -> bytes:
     text = b"".join(aof.encode_command(command) for command in commands)
     return text + checksum(crc64(text), len(text))
 
@@ -86,7 +87,7 @@ def test_a_checksum_covers_the_commands_before_it(log: bytes, size: int) -> None
     found, reader = read(log, size)
     assert [each for each in found if not isinstance(each, list)] == ["covered", "covered", "end"]
     assert reader.has_checksums and reader.uncovered_size() == 0 and reader.uncovered_crc() == 0
-    assert len(aof.checksum_line((1 << 64) - 1, 1 << 62)) < 128
+    assert len(checksum_line((1 << 64) - 1, 1 << 62)) < 128
 
 
 @pytest.mark.medium
@@ -170,7 +171,7 @@ def test_an_incomplete_tail_after_checksums_is_cut() -> None:
         b"*" + b"1" * 30,
         b"#" + b"x" * 200 + b"\r\n",
         b"#CRC64:xyz:1\r\n",
-        aof.checksum_line(0, 5),
+        checksum_line(0, 5),
     ],
 )
 def test_invalid_logs_are_refused(text: bytes) -> None:

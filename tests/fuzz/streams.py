@@ -8,6 +8,7 @@ from random import Random
 from fuzz.loop import Target
 from fuzz.reference import decode
 from fuzz.values import REGISTRY, restored_values
+from miniredis.data_folder.old_formats.older_log import checksum_line
 from miniredis.formats import aof, rdb_file
 from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
@@ -219,7 +220,7 @@ def run_aof(data: bytes) -> None:
 
 
 def covered(text: bytes) -> bytes:
-    return text + aof.checksum_line(crc64(text), len(text))
+    return text + checksum_line(crc64(text), len(text))
 
 
 RECORDS = b"".join(

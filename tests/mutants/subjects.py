@@ -21,7 +21,7 @@ PROFILES = {"replication": ["takeovers", "histories"], "migration": ["handovers"
 #: The simulation reaches these files only in part, or not at all: programs, reports, `fork`, and parts for other
 #: servers and releases.
 LEFT_OUT = [
-    *("checks/*", "history/*", "stats/*", "info.py", "diagnosis.py", "remedies.py", "upgrades.py", "other_readers.py"),
+    *("checks/*", "history/*", "stats/*", "info.py", "diagnosis.py", "remedies.py", "other_readers.py"),
     *("redis_fetch.py", "valkey_import.py", "target_format.py", "child.py", "folder_backup.py"),
 ]
 #: For each reason: plants as the run prints them.  The next ones of the same seed take their places.

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.formats.aof import checksum_line, encode_command
+from miniredis.data_folder.old_formats.older_log import checksum_line
+from miniredis.formats.aof import encode_command
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.manifest import HISTORY, ManifestEntry, parse_manifest
 from miniredis.persistence.loading import LoadError

@@ -1,7 +1,8 @@
 """Writes whose rules have changed since the first release, and the questions that show their results.
 
 `python history.py PORT FOLDER` sends them to a server of that release with an append-only file and all modules, and
-stores its answers and what it sends to a replica.  The folder history_214acce has these and that server's files.
+stores its answers.  The folder history_214acce has these, that server's files, and the log that a replica of release
+0.9 wrote for the same writes.
 """
 
 from __future__ import annotations
@@ -117,14 +118,11 @@ def record(port: int, folder: Path) -> None:
         request = b"*%d\r\n" % len(argv) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in argv)
         return exchange(client, request + b"ECHO END\r\n", b"$3\r\nEND\r\n").removesuffix(b"$3\r\nEND\r\n")
 
-    with socket.create_connection(("127.0.0.1", port)) as client, socket.socket() as replica:
-        replica.connect(("127.0.0.1", port))
-        stream = exchange(replica, b"PSYNC ? -1\r\n", b"aof-base")
+    with socket.create_connection(("127.0.0.1", port)) as client:
         for line in WRITES:
             call(*words(line))
         (folder / "answers.json").write_text(json.dumps(answers(call), separators=(",", ":")) + "\n")
         call(b"SET", b"last", b"write")
-        (folder / "stream").write_bytes(stream + exchange(replica, b"", b"last\r\n$5\r\nwrite\r\n"))
         call(b"SAVE")
 
 

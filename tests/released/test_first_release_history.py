@@ -1,4 +1,4 @@
-"""What the first release accepted gives the same data here: from its snapshot, its log and its replication stream."""
+"""What the first release accepted gives the same data here: from its snapshot, its log and that of a replica."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.dispatch.log_buffer import LogBuffer
-from miniredis.formats.aof import checksum_line, checksum_record, encode_command
-from miniredis.formats.first_release import FirstReleaseScan, is_first_release_base, is_first_release_file
+from miniredis.data_folder.old_formats.older_log import FIRST_FORMAT, OlderLog, checksum_line
+from miniredis.formats.aof import checksum_record, encode_command, release_line
 from miniredis.persistence.loading import LoadError
+from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import OK
 from persistence.harness import DiskServer
 from released.history import DEEP, ITEMS, answers, words
-from replication.world import Node, ServerNetwork
 
 HISTORY = Path(__file__).with_name("history_214acce")
 EXPECTED = json.loads((HISTORY / "answers.json").read_text())
@@ -26,7 +26,7 @@ def loaded(folder: Path, **options: str) -> DiskServer:
     return DiskServer(folder, **{"appendonly": "yes", **options}).load()
 
 
-def has_the_history(server: DiskServer | Node) -> bool:
+def has_the_history(server: DiskServer) -> bool:
     assert answers(server.connect().call) == EXPECTED
     return not server.said("CRITICAL")
 
@@ -68,9 +68,14 @@ def test_a_first_chunk_of_the_first_release_replaces_a_filter(folder: Path, kind
     while (reply := client.call(kind + b".SCANDUMP", key, position).split(b"\r\n", 3))[1] != b":0":
         position = reply[1][1:]
         chunks.append((position, reply[3][:-2]))
-    client.session.replays_first_release = True
-    assert client.call(kind + b".LOADCHUNK", key, b"1", b"damaged").startswith(b"-ERR")
-    assert all(client.call(kind + b".LOADCHUNK", key, *chunk) == b"+OK\r\n" for chunk in chunks)
+
+    def load_chunk(*chunk: bytes) -> object:
+        return server.engine.storage.run_older(
+            client.session.context, [kind + b".LOADCHUNK", key, *chunk], FIRST_FORMAT
+        )
+
+    assert isinstance(load_chunk(b"1", b"damaged"), ReplyError)
+    assert all(load_chunk(*chunk) is OK for chunk in chunks)
     assert server.digest() == digest
 
 
@@ -83,59 +88,50 @@ def test_the_data_survives_a_rewrite(folder: Path, preamble: str) -> None:
     assert has_the_history(loaded(folder))
 
 
-def replica_of_the_recording(world: ServerNetwork) -> tuple[Node, LogBuffer]:
-    """A replica that has received the recorded stream, and its own log."""
-    primary, replica = world.add(7001).start(), world.add(7002).start()
-    log = LogBuffer()
-    primary_link = replica.replication.primary_link
-    replica.engine.delivery.log_sinks.append(log)
-    replica.engine.delivery.refresh_listening()
-    world.delay = lambda: 0.1  # type: ignore[method-assign]
-    replica.follow(primary)
-    world.run_until(lambda: primary_link.handshake is not None)
-    primary.is_paused = True  # the recording answers in its place
-    primary_link.link_received(b"+PONG\r\n" + b"+OK\r\n" * 3 + (HISTORY / "stream").read_bytes())
-    world.run_until(lambda: replica.call("EXISTS", "last") == b":1\r\n")
-    return replica, log
-
-
-@pytest.mark.medium
-def test_a_replica_its_own_log_and_its_replicas_follow_the_first_release(tmp_path: Path) -> None:
-    world = ServerNetwork()
-    replica, log = replica_of_the_recording(world)
-    assert has_the_history(replica) and replica.is_in_step()
-    (tmp_path / "appendonly.aof").write_bytes(log.take())
+def test_the_log_of_a_replica_of_the_first_release_is_replayed_by_the_old_rules(tmp_path: Path) -> None:
+    shutil.copy(HISTORY / "replica.aof", tmp_path / "appendonly.aof")
     assert has_the_history(loaded(tmp_path))
-    second = world.add(7003).start()
-    second.follow(replica)
-    world.run_until(second.is_in_step)
-    assert second.replication.primary_link.follows_first_release
-    # Its stream is then that of this release.
-    replica.call("REPLICAOF", "NO", "ONE")
-    replica.write("JSON.MERGE", "json0", "$.a", "null")
-    world.run_until(lambda: second.is_in_step() and second.digest() == replica.digest())
-    assert not second.replication.primary_link.follows_first_release
 
 
-def test_snapshots_of_redis_with_the_same_version_number_are_told_apart() -> None:
-    ours = {b"redis-ver": b"7.2.4", b"aof-base": b"0", b"repl-id": b"a" * 40, b"repl-offset": b"5"}
-    assert is_first_release_file(ours) and not is_first_release_file(dict(reversed(ours.items())))
-    base = {**ours, b"aof-base": b"1"}
-    assert is_first_release_base(base, 10) and not is_first_release_base(base, 11)
-    replica = ServerNetwork().add(7002, replicaof="127.0.0.1 7001")
-    replica.replication.prepare()
-    replica.replication.take_origin(ours)
-    assert replica.replication.replication_id() != ours[b"repl-id"]
+@pytest.mark.medium_after_first
+@pytest.mark.parametrize("options", [{}, {"aof_use_rdb_preamble": "no"}, {"hot_memory": "1mb"}], ids=str)
+def test_the_first_start_converts_the_log(folder: Path, options: dict[str, str]) -> None:
+    server = loaded(folder, **options)
+    server.poll_and_wait()
+    server.persistence.rewriter.finish()
+    assert server.persistence.stop(save=False) and not (folder / INCREMENT).exists()
+    server = loaded(folder, **options)
+    assert has_the_history(server) and not server.persistence.rewriter.is_scheduled
+
+
+@pytest.mark.parametrize(("rdb_version", "number"), [(10, 1), (11, 0)])
+def test_a_base_of_redis_with_the_same_version_number_is_told_apart(rdb_version: int, number: int) -> None:
+    older = OlderLog()
+    older.note_base({b"redis-ver": b"7.2.4", b"aof-base": b"1"}, rdb_version)
+    list(older.scan([b"some commands"], 0))
+    assert older.format_of([b"JSON.SET"], 13) == number
+
+
+COMMAND = encode_command([b"JSON.SET", b"k", b"\r\n" + checksum_line(0, 5)])
 
 
 @pytest.mark.parametrize("size", [1, 7, 1000])
-def test_the_end_of_the_old_commands_is_found_in_chunks_of_any_size(size: int) -> None:
-    command = encode_command([b"SET", b"k", b"\r\n" + checksum_line(0, 5)])
-    old = (command + checksum_line(0, len(command))) * 2
-    text = old + command + checksum_record(0, len(command)) + command
-    scan = FirstReleaseScan(0, True)
-    assert any(scan.feed(text[at : at + size]) for at in range(0, len(text), size))
-    assert scan.end == len(old) and not scan.is_open_ended
+@pytest.mark.parametrize(
+    ("old", "later"),
+    [
+        ((COMMAND + checksum_line(0, len(COMMAND))) * 2, COMMAND + checksum_record(0, len(COMMAND))),
+        (COMMAND + checksum_line(0, len(COMMAND)), COMMAND + release_line()),
+        (COMMAND * 2, encode_command([b"PING", b"#END:miniredis-0.1"])),
+        (COMMAND * 2, release_line()),
+    ],
+)
+def test_the_end_of_the_old_commands_is_found_in_chunks_of_any_size(old: bytes, later: bytes, size: int) -> None:
+    older, text = OlderLog(), old + later + COMMAND
+    older.note_base({b"redis-ver": b"7.2.4", b"aof-base": b"1"}, 10)
+    list(older.scan([text[at : at + size] for at in range(0, len(text), size)], 0))
+    assert [older.format_of([b"JSON.SET"], end) for end in (len(old), len(old) + 1)] == [1, 0]
+    list(older.scan([COMMAND], 0))
+    assert older.format_of([b"JSON.SET"], len(COMMAND)) == 0
 
 
 def replayed(folder: Path, *lines: str, **options: str) -> DiskServer:

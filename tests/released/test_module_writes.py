@@ -10,8 +10,8 @@ import pytest
 
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.own_commands import begin_replay
-from miniredis.formats.aof import encode_command
-from miniredis.formats.newer_redis import precedes_newer_redis
+from miniredis.formats.aof import encode_command, release_line
+from miniredis.formats.dialects import Dialect, dialect_after
 from miniredis.testing.memory import MemoryServer
 from modules.servers import call
 from persistence.harness import DiskServer
@@ -41,9 +41,52 @@ def test_the_log_of_0_7_gives_its_data_and_later_writes_follow_the_new_rules(tmp
     assert answers(replayed(tmp_path).connect().call) == now
 
 
+ADDS_TO_ARRAY = [b"JSON.NUMINCRBY", b"a", b"$..[?(@>10)]", b"1"]
+
+
+@pytest.mark.parametrize(
+    ("marks", "document", "is_converted"),
+    [([], b"[22]", True), ([release_line()], b"[21]", False), ([release_line(), release_line("")], b"[22]", True)],
+)
+def test_only_commands_without_a_release_follow_the_earlier_rules_and_are_converted(
+    tmp_path: Path, marks: list[bytes], document: bytes, is_converted: bool
+) -> None:
+    commands = map(encode_command, [[b"JSON.SET", b"a", b"$", b"[20]"], ADDS_TO_ARRAY])
+    (tmp_path / "appendonly.aof").write_bytes(b"".join([*marks, *commands]))
+    server = replayed(tmp_path)
+    assert call(server.connect(), "JSON.GET a").split()[1] == document
+    assert server.persistence.rewriter.is_scheduled == is_converted
+
+
+@pytest.mark.parametrize(
+    ("lines", "options"),
+    [
+        (["SET a 1"], {}),
+        (["JSON.SET a $ 1"], {"auto_aof_rewrite_percentage": "0"}),
+        (["JSON.SET a $ 1", "INCR a"], {}),
+    ],
+)
+def test_an_older_log_stays_if_a_rewrite_is_needless_unwanted_or_would_hide_a_failure(
+    tmp_path: Path, lines: list[str], options: dict[str, str]
+) -> None:
+    (tmp_path / "appendonly.aof").write_bytes(b"".join(encode_command(line.encode().split()) for line in lines))
+    assert not DiskServer(tmp_path, appendonly="yes", **options).load().persistence.rewriter.is_scheduled
+
+
+def test_each_start_names_its_release_before_its_first_write(tmp_path: Path) -> None:
+    for command in ("SET a 1", "GET a", "SET a 2"):
+        server = replayed(tmp_path)
+        for _ in range(2):
+            server.client().run(command)
+        assert server.persistence.stop(save=False)
+    (log,) = tmp_path.glob("appendonlydir/*.incr.aof")
+    assert log.read_bytes().startswith(release_line()) and log.read_bytes().count(release_line()) == 2
+
+
 def test_json_mset_as_redis_and_0_6_log_it_stores_the_values_that_have_a_place() -> None:
     client = MemoryServer().connect()
     begin_replay(client.session)
+    client.session.dialect = Dialect.EARLIER
     call(client, 'JSON.SET d $ {"o":{"x":1}}')
     assert call(client, "JSON.MSET d $.o {} d $.o.x 2 d $.no.x 3 d $.new 4,5 d $.new 6") == b"+OK\r\n"
     assert call(client, "JSON.GET d").split()[1] == b'{"o":{},"new":4}'
@@ -55,7 +98,9 @@ def replica_of(world: ServerNetwork, version: bytes, commands: list[list[bytes]]
     fields = [b"\xfa%c%b%c%b" % (len(name), name, len(value), value) for name, value in aux.items()]
     snapshot = b"REDIS0011" + b"".join(fields) + b"\xff" + bytes(8)
     primary, replica, log = world.add(7001).start(), world.add(7002).start(), LogBuffer()
+    replica.engine.replying.log_buffer = log
     replica.engine.delivery.log_sinks.append(log)
+    log.settle = lambda: log.release(log.appended)
     replica.engine.delivery.refresh_listening()
     world.delay = lambda: 0.1  # type: ignore[method-assign]
     replica.follow(primary)
@@ -82,16 +127,32 @@ def test_a_replica_its_log_and_its_replicas_have_the_data_of_a_redis(
 ) -> None:
     world = ServerNetwork()
     replica, log = replica_of(world, version, [line.encode().split() for line in STREAM.replace("\n", ";").split(";")])
-    (tmp_path / "appendonly.aof").write_bytes(log.take())
+    (tmp_path / "appendonly.aof").write_bytes(release_line() + log.take())
     for server in (replica, replayed(tmp_path)):
         reply = server.connect().call(b"JSON.MGET", b"a", b"b", b"c", b".")
         assert [line for line in reply.split()[1:] if not line.startswith(b"$")] == documents
     second = world.add(7003).start()
     second.follow(replica)
     world.run_until(lambda: second.call("EXISTS", "last") == b":1\r\n")
-    assert second.replication.primary_link.follows_newer_redis == (version == b"8.10.0")
+    dialect = Dialect.NEWER_REDIS if version == b"8.10.0" else Dialect.EARLIER
+    assert second.replication.primary_link.dialect is dialect
 
 
 def test_a_snapshot_of_miniredis_is_not_taken_for_one_of_redis() -> None:
-    assert not precedes_newer_redis({b"redis-ver": b"8.10.0", b"used-mem": b"0", b"repl-id": b"", b"aof-base": b"0"})
-    assert not precedes_newer_redis({b"redis-ver": b"8.10.0", b"used-mem": b"9", b"aof-base": b"0", b"repl-id": b""})
+    for aux in ({b"used-mem": b"0", b"repl-id": b"", b"aof-base": b"0"}, {b"aof-base": b"0", b"repl-id": b""}):
+        assert dialect_after({b"redis-ver": b"8.10.0", **aux}) is Dialect.OWN
+
+
+@pytest.mark.medium_after_first
+def test_replicas_of_miniredis_keep_its_dialect_through_a_failover() -> None:
+    world = ServerNetwork()
+    primary, first, second = [world.add(port).start() for port in (7001, 7002, 7003)]
+    for replica in (first, second):
+        replica.follow(primary)
+        world.run_until(replica.is_in_step)
+    primary.write("SET", "a", "1")
+    world.run_until(lambda: first.digest() == second.digest() == primary.digest())
+    first.call("REPLICAOF", "NO", "ONE")
+    second.follow(first)
+    world.run_until(lambda: second.said("replication ID changed"))
+    assert not second.replication.primary_link.stream.session.follows_earlier_rules()

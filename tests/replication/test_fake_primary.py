@@ -4,7 +4,6 @@ from itertools import accumulate, pairwise
 
 import pytest
 
-from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE
 from miniredis.replication.primary_link import COMMANDS_AT_ONCE
 from replication.fakes import OK, FakeServer, problems_of, stream_of
 from replication.fakes import world as world
@@ -281,20 +280,3 @@ def test_writes_of_clients_excuse_no_unknown_command_and_nothing_after_a_full_sy
         replica.follow(primary)
         link = synchronise(primary, replica, snapshot)
         assert problems_of(replica) == []
-
-
-def test_restarted_replica_takes_commands_of_release_0_1_only_from_the_same_primary(world, primary, replica, snapshot):
-    field = b"\xfa%c%b\x011" % (len(FOLLOWS_FIRST_RELEASE), FOLLOWS_FIRST_RELEASE)
-    synchronise(primary, replica, snapshot[:9] + field + snapshot[9:-8] + bytes(8)).close()
-    data = replica.save()
-    replica.crash()
-    replica = world.add(7002, replicaof="10.0.0.1 7001")
-    replica.replication.prepare()
-    replica.load(data)
-    replica.replication.begin()
-    link = primary.asked()
-    link.write(f"+CONTINUE {ID}\r\n".encode() + stream_of("JSON.SET j $ true; MULTI; JSON.TOGGLE j; EXEC"))
-    assert replica.call("JSON.GET", "j") == b"$5\r\nfalse\r\n"
-    link.hang_up()
-    primary.asked().write(f"+CONTINUE {OTHER_ID}\r\n".encode())
-    assert primary.asked().heard[-1] == "PSYNC ? -1"

@@ -422,7 +422,7 @@ class MemorySource(SnapshotSource):
             raise OSError(12, "Cannot allocate memory")
         keyspace = self.engine.keyspace if request.has_keys else Keyspace(0, self.engine.random)
         writer = SnapshotWriter(keyspace, True, True, request.version)
-        writer.begin(request.aux, self.functions if request.has_functions else [])
+        writer.begin([(b"used-mem", b"0"), *request.aux], self.functions if request.has_functions else [])
         snapshot = MemorySnapshot(b"".join(iter(writer.step, b"")), request.is_streamed, self.takes, self.fails)
         self.begun.append(snapshot)
         return snapshot

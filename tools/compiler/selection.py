@@ -24,7 +24,7 @@ COMPILED = """
     persistence.checkpoints.patches persistence.checkpoints.refusals persistence.checkpoints.figures
     persistence.checkpoints.policy persistence.checkpoints.free_space
     replication.backlog replication.replica replication.stream cluster.migration.slot_stream
-    modules.by_release modules.values
+    data_folder.old_formats.older_log modules.old_formats.filters modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
     modules.json.arrays modules.json.inspection modules.json.replies modules.json.sizes modules.json.text
     modules.json.value modules.bloom.* modules.sketches.*
@@ -55,7 +55,7 @@ INTERPRETED = """
     datatypes.vectors.flat_index datatypes.vectors.hnsw datatypes.vectors.vector_numbers
     dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay dispatch.stats.hot_keys dispatch.problems
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
-    modules.bloom.first_release modules.search.base.display_values modules.search.execution.score_explanation
+    modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
     commands.lists.list_moves commands.sorted_sets.sorted_set_moves scripting.structs modules.search.analysis.metaphone
     modules.search.index.defrag_roots keyspace.segments.recoding

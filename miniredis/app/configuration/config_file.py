@@ -122,7 +122,7 @@ class ConfigFile:
     def list_overridden(self, lines: list[Line]) -> None:
         """List the passwords of included files that a line of CONFIG REWRITE overrides.
 
-        Such a line still counts: nothing tells a copy by a release up to 0.6 from a change that was meant.
+        Such a line still counts: nothing tells an outdated copy from a change that was meant.
         """
         found: dict[str, str] = {}
         included: dict[str, Line] = {}

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable
-from contextlib import suppress
+from collections.abc import Iterable
 from typing import Final
 
 from miniredis.cluster.protocol.client_address import ClientAddress
@@ -108,24 +107,14 @@ def own_id(text: bytes) -> bytes:
     raise BadNodesFile("no line has the flag myself")
 
 
-def with_own_flag(text: bytes, is_ours: Callable[[ClusterNode], bool]) -> bytes:
-    """Give the flag myself to the one line with our address, if no line has it.
-
-    Up to release 0.7, a node lost that flag and its slots when it met itself.
-    """
-    lines = [line.split(b" ") for line in text.split(b"\n")]
-    found = []
-    for words in lines:
-        if len(words) > 2 and b"myself" in words[2].split(b","):
-            return text
-        if len(words) == 8:
-            node = ClusterNode(words[0], 0, 0)
-            with suppress(ValueError):  # `load` reports it
-                _load_address(node, words[1])
-                found += [words] if is_ours(node) else []
-    if len(found) == 1:
-        found[0][2] = b"myself," + found[0][2]
-    return b"\n".join(map(b" ".join, lines))
+def node_at(address: bytes) -> ClusterNode | None:
+    """A node with only the address of a line; None if that is damaged."""
+    node = ClusterNode(b"", 0, 0)
+    try:
+        _load_address(node, address)
+    except ValueError:
+        return None
+    return node
 
 
 def load(view: ClusterView, text: bytes) -> None:

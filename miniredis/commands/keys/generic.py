@@ -150,7 +150,7 @@ def _rename(ctx: Context, argv: list[bytes], only_new: bool) -> bool:
         value.note_own_key(new_key)
         for other_key in value.referring_keys():
             other = db.lookup_write(other_key)
-            if isinstance(other, Value) and not ctx.client.replays_old_renames:
+            if isinstance(other, Value):
                 other.follow_rename(key, new_key)
                 ctx.changed_quietly(other_key, 0)
     _transfer(db, key, db, new_key, value)

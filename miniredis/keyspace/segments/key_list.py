@@ -27,9 +27,9 @@ from miniredis.formats.side_files import content_end, framed
 from miniredis.keyspace.segments.kinds import PLAIN_STRING, Kind
 
 MAGIC: Final = b"miniredis key list 1\n"
-#: The magic of a key list with retimings.  Release 0.5 would misread such a list.
+#: The magic of a key list with retimings.  A reader without them must not take it for a usual one.
 RETIMINGS_MAGIC: Final = b"miniredis key list 2\n"
-#: The magic of a key list with heads or pages.  Release 0.5 would misread such a list too.
+#: The magic of a key list with heads or pages.
 PAGES_MAGIC: Final = b"miniredis key list 3\n"
 
 # The flags of an entry.

@@ -4,14 +4,13 @@ The code of the sketches is in the package `sketches`.
 """
 
 from miniredis.modules.api import Module
-from miniredis.modules.bloom import first_release
 from miniredis.modules.bloom.bloom_filter import BloomFilter
 from miniredis.modules.bloom.commands import bf
 from miniredis.modules.bloom.cuckoo_commands import cf
 from miniredis.modules.bloom.cuckoo_filter import CuckooFilter
 from miniredis.modules.bloom.item_commands import item_commands
-from miniredis.modules.bloom.old_filters import OldBloomFilter, OldCuckooFilter
 from miniredis.modules.builtin import VERSION
+from miniredis.modules.old_formats.filters import OldBloomFilter, OldCuckooFilter
 from miniredis.modules.sketches.count_min import CountMinSketch, SizedSketch
 from miniredis.modules.sketches.count_min_commands import cms
 from miniredis.modules.sketches.counting_commands import counting_commands
@@ -29,4 +28,3 @@ module = Module(
     types=[OldBloomFilter, BloomFilter, OldCuckooFilter, CuckooFilter, CountMinSketch, SizedSketch, TopK, Digest],
     categories=["bloom", "cuckoo", "cms", "topk", "tdigest"],
 )
-module.first_release = first_release.COMMANDS

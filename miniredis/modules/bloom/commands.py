@@ -19,9 +19,9 @@ from miniredis.modules.bloom.filters import (
     put_chunk,
 )
 from miniredis.modules.bloom.item_commands import add_to_bloom
-from miniredis.modules.bloom.old_filters import OldBloomFilter
 from miniredis.modules.bloom.settings import DEFAULT_GROWTH, BloomSettings
 from miniredis.modules.bloom_directives import MAX_CAPACITY, MAX_EXPANSION
+from miniredis.modules.old_formats.filters import OldBloomFilter
 from miniredis.resp.errors import error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_double, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status

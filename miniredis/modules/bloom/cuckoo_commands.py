@@ -18,13 +18,13 @@ from miniredis.modules.bloom.filters import (
     put_chunk,
 )
 from miniredis.modules.bloom.item_commands import add_to_cuckoo
-from miniredis.modules.bloom.old_filters import OldCuckooFilter
 from miniredis.modules.bloom.settings import CuckooSettings
 from miniredis.modules.bloom_directives import (
     MAX_BUCKET_SIZE,
     MAX_EXPANSION,
     MAX_ITERATIONS,
 )
+from miniredis.modules.old_formats.filters import OldCuckooFilter
 from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply, Status

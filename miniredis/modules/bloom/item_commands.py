@@ -1,6 +1,6 @@
 """The commands that add, find and remove the items of filters.  They are the most frequent.
 
-The filters of miniredis 0.1 have other hash functions, and use their own methods instead of the functions in C.
+Those of old_formats/filters.py have other hash functions, and use their own methods instead of the functions in C.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.bloom.bloom_filter import BloomFilter, FilterFull
 from miniredis.modules.bloom.cuckoo_filter import CuckooFilter, cuckoo_remove_mark
 from miniredis.modules.bloom.filters import most_bytes, too_large
-from miniredis.modules.bloom.old_filters import OldCuckooFilter
 from miniredis.modules.bloom.settings import BloomSettings, CuckooSettings
 from miniredis.modules.bloom_directives import CUCKOO_EXPANSIONS
+from miniredis.modules.old_formats.filters import OldCuckooFilter
 from miniredis.modules.values import write_value
 from miniredis.native import from_native
 from miniredis.resp.errors import ReplyError, error, wrong_type

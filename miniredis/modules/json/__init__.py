@@ -20,16 +20,16 @@ and msgspec are as fast or a little faster.  But orjson writes `1e+16` where Red
 integers beyond 64 bits.  Each would need a second pass over every document, and neither can pack one without creating
 its objects.
 
-Replayed writes keep the meaning that they had up to miniredis 0.7 (`Client.follows_earlier_rules`).  A text was cut
-after its first value, and integers wrapped around.  Filters found other nodes (earlier_paths.py).  Nodes were changed
-from the outside in, as often as they were found, until one failed.  So a write is logged as one command for each place
-if its path has a filter or its matches overlap, and as its result if it computes with an unsigned number.
+Redis before 8.8 and older logs give some writes another meaning (`Client.follows_earlier_rules`).  A text is cut after
+its first value, and integers wrap around.  Filters find other nodes (old_formats/earlier_paths.py).  Nodes are changed
+from the outside in, as often as they are found, until one fails.  A replica may follow those rules.  So a write is
+logged as one command for each place if its path has a filter or its matches overlap, and as its result if it computes
+with an unsigned number.
 """
 
 from miniredis.formats.registry import TYPE_MODULE_2
 from miniredis.modules.api import Module, ModuleServer
 from miniredis.modules.builtin import VERSION
-from miniredis.modules.json import first_release
 from miniredis.modules.json.arrays import arrays
 from miniredis.modules.json.commands import documents
 from miniredis.modules.json.inspection import inspection
@@ -58,4 +58,3 @@ module = Module(
     start=_start,
     stop=_stop,
 )
-module.first_release = first_release.COMMANDS

@@ -11,6 +11,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
+from miniredis.formats.dialects import Dialect
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.bson import parse_bson
 from miniredis.modules.json.creation import Missing, PlaceReplay, creates_paths, find_or_plan, replay_by_place
@@ -300,8 +301,8 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
 def json_mset(ctx: Context, argv: list[bytes]) -> object:
     """Stores all values, or none and replies null.
 
-    It is replayed as a JSON.SET for each place, since the setting also decides when its paths are followed.  Redis and
-    miniredis 0.6 log it as it is, even if they have left out the values that had no place.
+    It is replayed as a JSON.SET for each place, since the setting also decides when its paths are followed.  Redis logs
+    it as it is, even if it has left out the values that had no place.
     """
     if creates_paths(ctx):
         return _mset_creating_paths(ctx, argv)
@@ -475,7 +476,7 @@ def _delete(ctx: Context, argv: list[bytes]) -> object:
         ctx.changed(NOTIFY_MODULE, b"json.del", argv[1])
         return 1
     count = _delete_definite(ctx, document, path.head) if path.is_definite else _delete_all(ctx, argv, document, path)
-    if count and ctx.client.replays_newer_redis and document.is_empty():
+    if count and ctx.client.dialect is Dialect.NEWER_REDIS and document.is_empty():
         # That primary has deleted the key too.
         ctx.db.remove(argv[1])
         ctx.changed(NOTIFY_MODULE, b"json.del", argv[1])

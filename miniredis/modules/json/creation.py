@@ -83,7 +83,7 @@ class Missing(NamedTuple):
 def creates_paths(ctx: Context, is_needed: bool = False) -> bool:
     """`is_needed`: the command would change nothing otherwise.
 
-    Releases up to 0.6 and Redis log such a write as it was received, but only if it has changed something.
+    Redis logs such a write as it was received, but only if it has changed something.
     """
     return (is_needed and ctx.client.is_replaying) or ctx.server.config.flag(CREATES_PATHS.name)
 

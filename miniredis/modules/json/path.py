@@ -9,12 +9,12 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.context import Context
-from miniredis.modules.json.earlier_paths import EARLIER_RULES
 from miniredis.modules.json.packing import Keys
 from miniredis.modules.json.path_parser import LONGEST_PATH, RULES, ParsedPath, parse_path, plan_of
 from miniredis.modules.json.query import FREE_OPERATIONS, Indexes, Names, Step, Walk, most_operations, select
 from miniredis.modules.json.text import Json, serialize
 from miniredis.modules.json.value import JsonValue
+from miniredis.modules.old_formats.earlier_paths import EARLIER_RULES
 from miniredis.resp.errors import ReplyError, error
 
 MAX_CACHED: Final = 1024
@@ -29,7 +29,7 @@ class Path:
         self.full = full_path(text)
         self._parsed: ParsedPath | None = None
         self._allows_expressions = allows_expressions
-        #: Whether the command with this path follows the rules of miniredis 0.7.
+        #: Whether the command with this path follows the earlier rules.
         self.is_earlier = is_earlier
         # A plan knows only today's filters, and takes a sign for the beginning of a name.
         needs_parser = b"?" in text if is_earlier else text.startswith(RULES.signs)

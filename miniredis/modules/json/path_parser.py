@@ -4,7 +4,7 @@ $.a["b"][0, -1][1:5:2].*..name[?(@.price < 10 && @.tags anyof ["x"])]      selec
 $.a + 1    length($.list)    $.list.sum() / 2    $.object~                 computes values
 
 This is the one grammar of paths, and the source of their error texts.  native/json/json_path_parser.h repeats its
-common part for speed, and leaves all else to it.  first_release_paths.py is another language, kept only for old logs.
+common part for speed, and leaves all else to it.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class NotAPath(Exception):
 
 
 class Rules(NamedTuple):
-    """What the parts of a path mean; earlier_paths.py has other rules, for old logs."""
+    """What the parts of a path mean; old_formats/earlier_paths.py has other rules."""
 
     filter_step: Callable[[Condition], Step] = ConditionFilter
     comparison: Callable[[str, Operand, Operand], Condition] = comparison

@@ -20,7 +20,7 @@ from miniredis.resp.errors import ReplyError, error
 type Json = dict[str, Json] | list[Json] | str | int | float | bool | None
 
 DEEPEST: Final = DEPTH_LIMIT - 1
-#: miniredis 0.1 allowed one level more, so files and logs may have it.
+#: Files and logs may have one level more.
 DEEPEST_STORED: Final = DEPTH_LIMIT
 COMPACT: Final = (",", ":")
 MIN_INTEGER: Final = -(1 << 63)
@@ -109,7 +109,7 @@ def decode_in_python(text: bytes, deepest: int) -> Json:
 def parse(text: bytes, code: bytes = b"", is_whole: bool = True, deepest: int = DEEPEST) -> Json:
     """Parse a JSON text of a client.  Raises an error reply that begins with `code`.
 
-    Without `is_whole` text after the value is ignored.  That is for logs, since miniredis 0.7 and older Redis did so.
+    Without `is_whole` text after the value is ignored.  That is for logs, since Redis before 8.8 does so.
     """
     try:
         return decode(text, deepest)

@@ -10,7 +10,6 @@ from miniredis.commands.footprint import WRITES_OTHER_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, Module
 from miniredis.modules.builtin import VERSION
-from miniredis.modules.timeseries import first_release
 from miniredis.modules.timeseries.compaction import rewrite_buckets, take_back_bucket
 from miniredis.modules.timeseries.label_queries import label_queries
 from miniredis.modules.timeseries.options import (
@@ -123,4 +122,3 @@ module = Module(
     types=[Series],
     categories=["timeseries"],
 )
-module.first_release = first_release.COMMANDS

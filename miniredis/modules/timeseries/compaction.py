@@ -110,7 +110,7 @@ def compact_late(ctx: Context, series: Series, time_ms: int, replaced: float | N
 def _amended(ctx: Context, series: Series, rule: Rule, time_ms: int, replaced: float | None) -> float | None:
     """The written aggregate of a finished bucket, with a late sample added; None: compute it from the samples.
 
-    Files of Redis and of earlier releases lack the samples of a finished bucket that are older than the retention.
+    A loaded file may lack the samples of a finished bucket that are older than the retention.
     """
     bucket_ms, blocks = rule.bucket_of(time_ms), series.blocks
     if not 0 < series.retention_ms < series.last_ms() - bucket_ms or blocks.time_at(0) <= bucket_ms:
@@ -163,7 +163,7 @@ def rewrite_buckets(ctx: Context, series: Series, gone: array[int]) -> list[Rule
 def take_back_bucket(ctx: Context, rule: Rule) -> None:
     """Delete the aggregate of a bucket that is open again, since further samples would leave it outdated.
 
-    The deletion is logged as a command of its own, because miniredis 0.7 kept the aggregate.
+    The deletion is logged as a command of its own, because the earlier rules keep the aggregate.
     """
     target = ctx.db.lookup_write(rule.target)
     if isinstance(target, Series) and target.remove(rule.open_ms, rule.open_ms):

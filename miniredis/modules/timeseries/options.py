@@ -34,7 +34,7 @@ class SeriesOptions:
     """The options of a series, such as RETENTION, CHUNK_SIZE and LABELS; None for those not given."""
 
     def __init__(self, argv: list[bytes], is_replayed: bool) -> None:
-        """Redis and releases up to 0.8 took labels for options, and their logs must replay as they ran."""
+        """Redis takes labels for options, and its logs must replay as they ran."""
         words = Words(argv, 2, skips_labels=not is_replayed)  # the key may be spelt like an option
         self.labels = _labels(words)
         self.retention_ms = _retention(words)

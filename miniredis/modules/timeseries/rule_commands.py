@@ -53,7 +53,7 @@ def ts_createrule(ctx: Context, argv: list[bytes]) -> object:
         raise problem(b"the source key and destination key should be different")
     source = changing(ctx, argv[1])
     if ctx.client.is_replaying:
-        # The command has succeeded before.  Until release 0.4.0, a RENAME ended the rules that are in its way now.
+        # The command has succeeded before.  So a rule that is in its way had ended where it ran.
         target = changing(ctx, argv[2])
         source.source, target.source, target.rules = b"", b"", []
         source.rules = [rule for rule in source.rules if rule.target != argv[2]]

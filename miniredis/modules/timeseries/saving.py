@@ -1,4 +1,4 @@
-"""Read and write time series in the RDB encodings of RedisTimeSeries; read that of miniredis 0.1."""
+"""Read and write time series in the RDB encodings of RedisTimeSeries."""
 
 from __future__ import annotations
 
@@ -22,8 +22,6 @@ from miniredis.modules.timeseries_directives import MAX_CHUNK
 
 OLDEST: Final = 0
 LATEST: Final = 8
-#: The encoding version of miniredis 0.1.
-RELEASED: Final = 600
 #: The encoding versions that added or removed fields.
 KNOWS_OPTIONS: Final = 1
 KNOWS_CHUNKS: Final = 2
@@ -193,7 +191,7 @@ def load(series: SeriesData, items: ItemReader, encoding: int) -> None:
     series.source = items.string() if encoding >= KNOWS_CHUNKS and items.unsigned() else b""
     if encoding >= KNOWS_IGNORE:
         series.ignore_ms, series.ignore_difference = items.unsigned(), items.double()
-    series.labels = _load_labels(items)
+    series.labels = load_labels(items)
     series.rules = [_load_rule(items, encoding) for _ in range(items.count(4))]
     if is_compressed and encoding >= KNOWS_CHUNKS:
         _check_size(series)
@@ -205,7 +203,7 @@ def load(series: SeriesData, items: ItemReader, encoding: int) -> None:
                 _load_sample(samples, items)
             else:
                 _load_uncompressed(samples, items)
-        _complete(series, samples)
+        complete(series, samples)
     for rule in series.rules:
         if rule.running is not None and _follows_from_samples(series, rule, rule.running):
             rule.running = None
@@ -215,13 +213,13 @@ def _follows_from_samples(series: SeriesData, rule: Rule, saved: Running) -> boo
     """Whether the samples explain the saved state of a rule.  They are better then, since they can change."""
     found = _running_of_samples(series, rule)
     if rule.aggregate in (b"countnan", b"countall") and saved.count != found.count:
-        # Releases until 0.4.0 saved the number of samples that are not NaN.
+        # A file may have the number of samples that are not NaN instead.
         found = _running_of_samples(series, Rule(b"", b"count", rule.bucket_ms, rule.align_ms, rule.open_ms))
     is_same_span = rule.aggregate != TWA or (saved.from_ms, saved.has_before) == (found.from_ms, found.has_before)
     return is_same_span and all(map(partial(isclose, rel_tol=1e-12), saved.fields(), found.fields(), strict=False))
 
 
-def _load_labels(items: ItemReader) -> dict[bytes, bytes]:
+def load_labels(items: ItemReader) -> dict[bytes, bytes]:
     return {items.string(): items.string() for _ in range(items.count(2))}
 
 
@@ -303,11 +301,11 @@ def _load_uncompressed(samples: Samples, items: ItemReader) -> None:
 def _check_size(series: SeriesData) -> None:
     if series.chunk_bytes % 8 or not SAMPLE_BYTES <= series.chunk_bytes <= 1 << 30:
         raise FormatError("the chunks of a time series have an invalid size")
-    # miniredis 0.1 accepted larger sizes, so they cannot be refused; but each save would allocate that much.
+    # Files may have larger sizes, so they cannot be refused; but each save would allocate that much.
     series.chunk_bytes = min(series.chunk_bytes, MAX_CHUNK)
 
 
-def _complete(series: SeriesData, samples: Samples) -> None:
+def complete(series: SeriesData, samples: Samples) -> None:
     """Check what was read, and give the series its samples."""
     _check_size(series)
     times = samples.times
@@ -318,26 +316,3 @@ def _complete(series: SeriesData, samples: Samples) -> None:
     ):
         raise FormatError("the samples of a time series are out of order")
     series.blocks.assign(times, samples.values, series.size_of_chunks())
-
-
-def load_released(series: SeriesData, items: ItemReader) -> None:
-    """Fill a new series from the items that miniredis 0.1 wrote."""
-    series.retention_ms, series.chunk_bytes = items.unsigned(), items.unsigned()
-    series.encoding_name, series.policy = items.string(), items.string()
-    series.ignore_ms, series.ignore_difference = items.unsigned(), items.double()
-    series.source = items.string()
-    series.labels = _load_labels(items)
-    for _ in range(items.count(4)):
-        target, aggregate, bucket_ms, align_ms = items.string(), items.string(), items.unsigned(), items.number()
-        if aggregate not in NAMES or bucket_ms < 1 or align_ms < 0:
-            raise FormatError("an unknown rule of a time series")
-        series.rules.append(Rule(target, aggregate, bucket_ms, align_ms))
-    samples = Samples(array("q", items.string()), array("d", items.string()))
-    if IS_BIG_ENDIAN:
-        samples.times.byteswap()
-        samples.values.byteswap()
-    if series.policy not in POLICIES:
-        raise FormatError("an unknown policy of a time series")
-    _complete(series, samples)
-    for rule in series.rules:
-        rule.open_ms = rule.bucket_of(series.last_ms()) if samples.times else -1

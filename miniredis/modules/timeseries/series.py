@@ -14,6 +14,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.key_index import KeyIndex
 from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.old_formats.series import OLD_ENCODING, load_old_series
 from miniredis.modules.timeseries import saving
 from miniredis.modules.timeseries.aggregates import (
     TWA,
@@ -54,7 +55,7 @@ class Series(SeriesData):
     TYPE: ClassVar[str] = "TSDB-TYPE"
     ENCODING: ClassVar[int] = saving.LATEST
     OLDEST_ENCODING: ClassVar[int] = saving.OLDEST
-    OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = (saving.RELEASED,)
+    OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = (OLD_ENCODING,)
 
     def new_key_index(self) -> KeyIndex | None:
         return LabelIndex() if self.labels else None
@@ -205,8 +206,8 @@ class Series(SeriesData):
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> Series:
         found = Series()
-        if encoding == saving.RELEASED:
-            saving.load_released(found, items)
+        if encoding == OLD_ENCODING:
+            load_old_series(found, items)
         else:
             saving.load(found, items, encoding)
         return found

@@ -30,7 +30,7 @@ GUARDS: Final = {
     **dict.fromkeys([b"MBbloom--", b"MBbloomCF", b"CMSk-TYPE", b"TopK-TYPE", b"TDIS-TYPE"], _REDIS_BLOOM),
 }
 ONLY_MINIREDIS: Final = b"ZTTL miniredis:guard MEMBERS 1 member"
-#: The encoding version of the filters of release 0.1.  Their types have the same names as those of Redis.
+#: The encoding version of the filters that Redis cannot read, although their types have the names of its own.
 OWN_ENCODING: Final = 600
 _ENCODING_MASK: Final = 1023
 

@@ -26,6 +26,7 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.own_commands import begin_replay, find_for, look_up_for
 from miniredis.dispatch.sinks import WriteListener
+from miniredis.formats.dialects import Dialect
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
 from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION
@@ -56,6 +57,7 @@ class Patches(WriteListener):
             self._session = self._engine.own_session(ClientConnection())
             self._session.context = Context(keyspace, self._session, self._engine)
             begin_replay(self._session)
+            self._session.dialect = Dialect.EARLIER  # a patch may be of that dialect, and ours suit both
         return self._session
 
     # -- collecting
@@ -63,7 +65,7 @@ class Patches(WriteListener):
     def on_write(self, record: WriteRecord, client: Client) -> None:
         """Give each pending key its part of the record's commands."""
         engine = self._engine
-        is_exact = not engine.effects.may_lack_keys and not client.replays_first_release
+        is_exact = not engine.effects.may_lack_keys
         for index in range(engine.keyspace.statistics.used_databases):
             database = engine.keyspace.databases[index]
             backing = backing_of(database)

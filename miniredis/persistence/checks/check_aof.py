@@ -19,6 +19,7 @@ from typing import NoReturn
 from miniredis.data_folder import argument, names
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.log_lock import LogInUse, LogLock, foreign_written
+from miniredis.data_folder.old_formats.older_log import checksum_line
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
@@ -286,7 +287,7 @@ class LogCheck:
             with suppress(FileNotFoundError):
                 entry.size = segment_size(self._disk.read_file(self._path(entry) + names.KEY_LIST))
             entry.has_pending_pages = self._has_pages(entry)  # the next start corrects this guess
-        if self._manifest.segments:  # other logs may be older than the record, and a start finds that out (upgrades.py)
+        if self._manifest.segments:  # other logs may be older than the record, and a start finds that out
             self._manifest.record_format()
 
     def _write_manifest(self) -> None:
@@ -563,10 +564,9 @@ class LogCheck:
                         if event == aof.COVERED:
                             covered = start - source.tell()
                             crc = copy_up_to(start)
-                            # The form of the checksums tells the loader which release wrote the commands.
                             is_line = source.read(reader.offset() - start).startswith(b"#")
                             if covered > 0:
-                                write((aof.checksum_line if is_line else aof.checksum_record)(crc, covered))
+                                write((checksum_line if is_line else aof.checksum_record)(crc, covered))
                 copy_up_to(report.size)
             kept = disk.set_aside(path)
             disk.put_in_place(temporary, path)

@@ -49,7 +49,7 @@ CURRENT: Final = "current"
 OUTWEIGHS: Final = 2
 _TIME_MARK: Final = b"\n#HISTORY:"
 _NAME: Final = re.compile(r"([0-9]+)-([0-9]+)-([0-9a-f]{16})")
-#: The end of the name of a place, with the identity of its owner.  Places of release 0.4 have none.
+#: The end of the name of a place, with the identity of its owner.  A place may have none.
 _OWNER: Final = re.compile(r"-of-(\w+)-(\w{8})\Z")
 _PROGRESS: Final = re.compile(rb"#KEPT:([0-9]{1,18}):([0-9]{1,18}):([0-9a-f]*)\n")
 

@@ -59,7 +59,7 @@ class Flush:
 def _lack_of_first_files(generation: Manifest, sizes: list[int]) -> str:
     """Why the base and the segments are not all data on which the increments build; empty if they are."""
     if generation.base is not None and os.fsdecode(generation.base.name).endswith((names.SEGMENT, names.SWAPS)):
-        return "release 0.4 has replaced these files, and has kept only the last of their segments"
+        return "only the last of their segments was kept when these files were replaced"
     for entry, size in zip(generation.files(), sizes[: len(sizes) - len(generation.increments)], strict=False):
         if size < entry.size:
             return f"{os.fsdecode(entry.name)} has {size} bytes, but {entry.size} were written"

@@ -10,7 +10,9 @@ from miniredis.config.config import Config
 from miniredis.data_folder.copying import pass_on_settings
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.folder import Folder
-from miniredis.data_folder.format_record import FORMAT, FormatRecord, NewerFormat, logged_format
+from miniredis.data_folder.format_record import FORMAT, FormatRecord, NewerFormat
+from miniredis.data_folder.old_formats.older_log import LAST_WITH_OLD_RENAMES
+from miniredis.data_folder.old_formats.renames import logged_format
 from miniredis.data_folder.settings import read_settings, settings_text
 from miniredis.formats.manifest import parse_manifest
 from miniredis.persistence.checks.check_aof import LogCheck, Options
@@ -30,6 +32,12 @@ def set_record(folder, record):
     manifest = parse_manifest((folder / MANIFEST).read_bytes())
     manifest.record = record
     (folder / MANIFEST).write_bytes(manifest.format(checksum=True))
+
+
+def without_marks(server):
+    """Let it write its log as the releases before 0.10 did."""
+    server.persistence.log._release = b""
+    return server
 
 
 def contents(folder):
@@ -77,9 +85,14 @@ def test_an_unknown_feature_refuses_the_start_and_changes_nothing(begin, place, 
 @pytest.mark.parametrize(("release", "samples"), [("0.4.0", b"*1"), ("0.5.0", b"*3")])
 def test_a_renamed_series_has_the_samples_that_its_release_gave_it(begin, release, samples, sign):
     server = begin()
-    client = server.client()
-    client.session.replays_old_renames = release == "0.4.0"
-    assert not any(client.run(line).startswith(b"-") for line in RENAMING.split(";"))
+    client = without_marks(server).client()
+    for line in RENAMING.split(";"):
+        if release == "0.4.0" and "rename" in line:
+            server.engine.delivery.begin_block()  # so that the client's last request is not logged in its place
+            server.engine.storage.run_older(client.session.context, line.encode().split(), LAST_WITH_OLD_RENAMES)
+            server.engine.delivery.end_block()
+        else:
+            assert not client.run(line).startswith(b"-")
     assert server.persistence.stop(save=sign == "snapshot")
     set_record(server.folder, None)
     if sign == "text log":
@@ -97,12 +110,21 @@ def test_a_renamed_series_has_the_samples_that_its_release_gave_it(begin, releas
 
 
 def test_a_log_with_renamed_series_from_an_unknown_release_gets_one_warning(begin):
-    client = (server := begin()).client()
+    client = without_marks(server := begin()).client()
     for line in RENAMING.split(";"):
         client.run(line)
     assert server.persistence.stop(save=False)
     set_record(server.folder, None)
     assert [begin().said("does not say which release wrote it") for _ in range(2)] == [True, False]
+
+
+def test_a_log_that_names_its_release_needs_no_record_for_its_renames(begin):
+    client = (server := begin()).client()
+    for line in RENAMING.split(";"):
+        client.run(line)
+    assert server.persistence.stop(save=False)
+    set_record(server.folder, None)
+    assert not begin().said("does not say which release wrote it")
 
 
 def taken_by_a_server(folder):

@@ -127,7 +127,7 @@ def _tokens(source: bytes) -> list[_Token]:
 def parse_expression(source: bytes, is_stored: bool = False) -> Expression:
     """Parse an expression; call `bind` before `value`.  Raises an error reply.
 
-    `is_stored`: it may be from a file of an earlier release, so the mistakes that those accepted are no errors.
+    `is_stored`: it may be from a file, which must open, so the mistakes that a server may have accepted are no errors.
     """
     parser = _Parser(source, is_stored)
     tree = parser.expression(0)

@@ -12,6 +12,7 @@ from typing import Final
 from miniredis.formats.errors import FormatError
 from miniredis.formats.module_aux import ModuleAux
 from miniredis.modules.items import Item, ItemReader, ItemWriter
+from miniredis.modules.old_formats.indexes import LANGUAGES_OF_FORMAT_2, OWN_REDIS_VERSION
 from miniredis.modules.search.base.schema import (
     Definition,
     Field,
@@ -49,7 +50,7 @@ ALIASED: Final = 0x4000
 VECTORS: Final = 0x8000
 SHAPES: Final = 0x40000
 WORDS: Final = 0x80000
-#: Only miniredis sets it; RediSearch reads 32 bits.  See RELEASED_LANGUAGES.
+#: Only miniredis sets it; RediSearch reads 32 bits.  See LANGUAGES_OF_FORMAT_2.
 USUAL_LANGUAGES: Final = 1 << 32
 #: Likewise; the format version ENCODING has no place for INDEXALL.
 INDEXES_ALL: Final = 1 << 33
@@ -77,14 +78,6 @@ LANGUAGES: Final = (
     b"indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian "
     b"serbian yiddish tagalog malay"
 ).split()
-#: Release 0.2.0 numbered them in this order.  Its files have this redis-ver with the format version ENCODING, which
-#: no Redis combines, and lack the flag USUAL_LANGUAGES.
-RELEASED_LANGUAGES: Final = [
-    b"english",
-    *sorted(set(LANGUAGES) - {b"english", b"chinese", b"tagalog", b"malay"}),
-    b"chinese",
-]
-RELEASED_VERSION: Final = b"8.10.0"
 
 
 @dataclass
@@ -267,7 +260,7 @@ def load_index(items: ItemReader, name: bytes, encoding: int, is_own: bool) -> S
     if not 0 <= definition.score <= 1:
         raise FormatError("the default score is not between 0 and 1")
     language = items.unsigned()
-    languages = RELEASED_LANGUAGES if is_own and not marks & USUAL_LANGUAGES else LANGUAGES
+    languages = LANGUAGES_OF_FORMAT_2 if is_own and not marks & USUAL_LANGUAGES else LANGUAGES
     definition.language = listed(languages, language, "language")
     definition.has_language = language != 0
     definition.indexes_all = bool(items.unsigned() if encoding >= WITH_INDEXALL else marks & INDEXES_ALL)
@@ -309,7 +302,7 @@ class SavedIndexes(ModuleAux):
         count = reader.count()
         if count and not OLDEST <= encoding <= NEWEST:
             raise FormatError(f"indexes are saved in version {encoding}; the known versions are {OLDEST} to {NEWEST}")
-        is_own = encoding == ENCODING and server_version == RELEASED_VERSION
+        is_own = encoding == ENCODING and server_version == OWN_REDIS_VERSION
         found: list[SavedIndex] = []
         for _ in range(count):
             name = _read_text(reader)

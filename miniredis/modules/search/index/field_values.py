@@ -62,14 +62,6 @@ def prepare_values(definition: Definition, values: list[Value]) -> list[Value]:
     return prepared
 
 
-def demand_positions(definition: Definition, values: list[Value]) -> None:
-    """Raise `CannotIndex` if a value of a GEO field is no position."""
-    for field in definition.fields:
-        value = values[field.number]
-        if field.kind is FieldType.GEO and value is not None:
-            _position(field, value.values if isinstance(value, AfterNull) else value)
-
-
 def tags_of(field: Field, value: Value, on_json: bool) -> list[bytes]:
     """The tags of a value, without duplicates and the blanks around separators."""
     texts: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]

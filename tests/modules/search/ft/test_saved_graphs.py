@@ -5,14 +5,13 @@ from __future__ import annotations
 import struct
 import sys
 from collections.abc import Callable
-from hashlib import sha256
 from pathlib import Path
 from random import Random
 
 import pytest
 
 from miniredis.datatypes.vectors.vector_index import IS_NATIVE
-from miniredis.formats.side_files import CHECKSUM_BYTES
+from miniredis.formats.side_files import CHECKSUM_BYTES, framed
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.ft.index_files import graph_file, links
 from miniredis.modules.search.index.vector import VectorField
@@ -129,7 +128,7 @@ def test_a_graph_that_changes_while_it_is_saved_is_used_whole(tmp_path: Path, mo
             database.put(20 + count, 200 + count)
     assert count > 10
     database.stop()
-    database.file.write_bytes(content + sha256(content).digest())
+    database.file.write_bytes(framed(b"", content))
     assert database.restart() == COUNT
 
 
@@ -154,7 +153,7 @@ def with_links(change: Callable[[bytes], bytes]) -> Callable[[bytes], bytes]:
         ((name, (links, digests)),) = graph_file.split_file(memoryview(data)[start:-CHECKSUM_BYTES]).items()
         parts = (name, change(bytes(links)), digests, b"")
         content = data[:start] + b"".join(struct.pack("<Q", len(part)) + part for part in parts)
-        return content + sha256(content).digest()
+        return framed(b"", content)
 
     return changed
 

@@ -11,7 +11,7 @@ from random import Random
 
 import pytest
 
-from miniredis.formats.side_files import CHECKSUM_BYTES
+from miniredis.formats.side_files import CHECKSUM_BYTES, framed
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.index_files import graph_file, term_file
 from miniredis.modules.search.ft.indexing import indexer
@@ -296,7 +296,7 @@ def test_a_command_in_the_log_finds_the_documents_of_a_saved_index(tmp_path: Pat
 def with_checksum(change: Callable[[bytes], bytes]) -> Callable[[bytes], bytes]:
     def changed(data: bytes) -> bytes:
         content = change(data[:-CHECKSUM_BYTES])
-        return content + sha256(content).digest()
+        return framed(b"", content)
 
     return changed
 

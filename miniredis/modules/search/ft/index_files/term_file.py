@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 from typing import Final
 
+from miniredis.modules.old_formats.indexes import CHINESE_INDEXING_VERSION, INDEXING_VERSION
 from miniredis.modules.search.analysis.chinese import CHINESE
 from miniredis.modules.search.analysis.tokenizer import stemmer_version
 from miniredis.modules.search.base.long_work import Steps
@@ -31,11 +32,6 @@ from miniredis.persistence.persistence import Persistence
 #: A smaller index is built in a moment, and is not saved.
 MIN_DOCUMENTS: Final = 256
 LENGTH_BYTES: Final = 8
-#: The release that last changed the records, or what is indexed for a document.  Files of another one are not used.
-INDEXING_VERSION: Final = "0.9.0"
-#: The release that last changed how Chinese text is indexed.  It is separate, so that saved indexes that cannot have
-#: Chinese documents stay valid.
-CHINESE_INDEXING_VERSION: Final = "0.6.0"
 
 
 def _framed(record: bytes) -> bytes:

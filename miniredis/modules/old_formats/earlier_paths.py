@@ -1,4 +1,4 @@
-"""What paths meant up to miniredis 0.7, for the commands of old logs; `Client.follows_earlier_rules` says when.
+"""What paths meant up to miniredis 0.7, and in Redis before 8.8; `Client.follows_earlier_rules` says when.
 
 A filter also tested a node that is no container.  `!=`, `nin` and `noneof` were no strict negations.  Several values
 never counted as an array, and a function of Nothing was Nothing.  Some numbers had another type.

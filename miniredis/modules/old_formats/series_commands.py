@@ -1,4 +1,4 @@
-"""Replays the time series commands of miniredis 0.1 by its rules; formats/first_release.py says when.
+"""Replays the time series commands of miniredis 0.1 by its rules.
 
 There a new rule also covered the samples that its open bucket had already, a rule survived the renaming of its source,
 samples were deleted as soon as they left the retention, the last of two options counted, and variances and

@@ -1,4 +1,4 @@
-"""Replays the JSON commands of miniredis 0.1 by its rules; formats/first_release.py says when.
+"""Replays the JSON commands of miniredis 0.1 by its rules.
 
 There a name could be added below a wildcard, JSON.MERGE with null deleted the name, JSON.MSET saw its own earlier
 values, a deletion kept the order of names, and integers became doubles instead of wrapping around.
@@ -13,7 +13,6 @@ from typing import Any, Final
 
 from miniredis.modules.api import NOTIFY_MODULE, Context
 from miniredis.modules.json.documents import edited, no_document, write_document
-from miniredis.modules.json.first_release_paths import Place, Step, find, parse_path
 from miniredis.modules.json.text import (
     DEEPEST_STORED,
     MAX_INTEGER,
@@ -24,6 +23,7 @@ from miniredis.modules.json.text import (
     parse,
 )
 from miniredis.modules.json.value import JsonValue
+from miniredis.modules.old_formats.first_paths import Place, Step, find, parse_path
 from miniredis.resp.replies import OK
 
 

@@ -1,7 +1,7 @@
 """Filters in the format of miniredis 0.1, which used another hash function.
 
 The items of a filter cannot be recovered, so it cannot be converted: it keeps its hash function and its encoding.  New
-filters are those of bloom_filter.py and cuckoo_filter.py.
+filters are those of the package `bloom`.
 """
 
 from __future__ import annotations

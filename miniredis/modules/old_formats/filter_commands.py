@@ -1,7 +1,7 @@
-"""Replays the commands of miniredis 0.1 that create filters; formats/first_release.py says when.
+"""Replays the commands of miniredis 0.1 that create filters.
 
 Its log has only the items that were new to a filter.  With another hash function the other items would be missing, so
-the filters are those of old_filters.py.
+the filters are those of filters.py.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from miniredis.modules.bloom.commands import bf_loadchunk
 from miniredis.modules.bloom.cuckoo_commands import cf_loadchunk
 from miniredis.modules.bloom.cuckoo_filter import DEFAULT_BUCKET, DEFAULT_ITERATIONS
 from miniredis.modules.bloom.filters import WITHOUT_LIMIT, item_exists
-from miniredis.modules.bloom.old_filters import OldBloomFilter, OldCuckooFilter
+from miniredis.modules.old_formats.filters import OldBloomFilter, OldCuckooFilter
 from miniredis.resp.errors import error
 from miniredis.resp.replies import OK
 
