@@ -27,7 +27,7 @@ PENDING_PAGES: Final = "pending-pages"
 FEATURES: Final = frozenset({SEGMENTS, PENDING_PAGES})
 RECORD_LINE: Final = b"#FORMAT:"
 AUX_FIELD: Final = b"miniredis-format"
-#: Begins the mark in each file of a log that names the release of the commands after it (formats/aof.py).
+#: Begins the mark in a log that names the release of the commands after it (formats/aof.py).
 RELEASE_WORD: Final = b"#RELEASE:"
 
 

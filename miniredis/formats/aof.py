@@ -6,9 +6,9 @@ the text.  For any server it is a normal PING without effect, even if redis-cli 
 text is also read as a line of its own.  The annotations of asynchronous replication, `#HASDATA` and `#OFFSET`, are the
 arguments of a PING too.
 
-So is `#RELEASE:<version>`, which a server writes before the first command that it adds to a file.  The commands before
-the first such mark have the earlier dialect (dialects.py).  So have those after a mark without a version, with which a
-replica begins to log a stream of that dialect.
+So is `#RELEASE:<version>`, which names the release that wrote the commands after it, in this file and the later ones.
+An RDB base names it in an aux field, so the log of one release needs no such mark.  Commands without a release have the
+earlier dialect (dialects.py).  A replica begins to log a stream of that dialect with a mark without a version.
 
 With aof-history-seconds there are time marks, `#HISTORY:<begin|time|end>:<unix seconds>`.  Unlike `#TS` they show where
 commands may have been written without them: before a `begin`, and after the last mark.
@@ -72,6 +72,8 @@ POSITION_FIELD: Final = b"sync-position"
 #: `History.has_data` of replication, as `History.record` spells it: an annotation, or an RDB aux field.
 _HAS_DATA_WORD: Final = b"#HASDATA:"
 HAS_DATA_FIELD: Final = b"miniredis-has-data"
+#: The aux field of an RDB file that stands for the mark of this release.
+RELEASE_FIELD: Final = (b"miniredis-release", __version__.encode())
 #: The replication offset after the commands before this annotation.
 _OFFSET_WORD: Final = b"#OFFSET:"
 _IN_PING: Final = (_CHECKSUM_WORD, _HAS_DATA_WORD, _OFFSET_WORD, RELEASE_WORD)
@@ -175,7 +177,7 @@ class AofReader:
         self.sync_position: bytes = b""
         #: The value of the last annotation on `HAS_DATA_FIELD`.
         self.has_data: bytes = b""
-        #: The release in the last mark; empty if there is none.
+        #: The release in the last mark.  The caller may set that of the files before.
         self.release: bytes = b""
         #: The last replication offset that was annotated, or -1.
         self.stream_offset: int = -1

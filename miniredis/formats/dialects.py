@@ -13,7 +13,7 @@ from typing import Final
 
 class Dialect(Enum):
     OWN = auto()
-    #: That of Redis before 8.8, and of the commands of a log that no mark of a release precedes (aof.py).
+    #: That of Redis before 8.8, and of the commands for which a log names no release (aof.py).
     EARLIER = auto()
     NEWER_REDIS = auto()
 

@@ -149,6 +149,8 @@ class Loading:
         self._copy: int = -1
         self._snapshot: SnapshotLoader | None = None
         self._log: AofReader | None = None
+        #: The release that wrote the commands at the present place; empty if the files do not name one.
+        self.release: bytes = b""
         self.older: OlderLog = older
         #: The steps that examine a file before its commands run.
         self._scan: Iterator[None] | None = None
@@ -302,9 +304,10 @@ class Loading:
         self._text_end = max(self.disk.size_without_zeros(file.path, file.size), base)
         log = AofReader(base, self._text_end, self.verify_log)
         log.feed(first)
+        log.release = self.release
         self._log = log
         self._snapshot = None
-        if base < file.size and not file.is_segment():
+        if base < file.size and not self.release and not file.is_segment():
             chunks = (self.disk.read_part(file.path, at, CHUNK) for at in range(0, file.size, CHUNK))
             self._scan = self.older.scan(chunks, base)
 
@@ -364,6 +367,7 @@ class Loading:
         elif state == LOADED:
             self._keys_before = self.keys
             self.aux.update(loader.aux)
+            self.release = loader.aux.get(aof.RELEASE_FIELD[0], b"")
             self.expired += loader.expired
             self.skipped_empty += loader.reader.skipped_empty
             self.functions.load(loader.functions)
@@ -383,7 +387,7 @@ class Loading:
 
     def _step_log(self, file: LoadedFile, log: AofReader) -> None:
         event = self._replay.run(log, COMMANDS_A_STEP)
-        self.sync_position = log.sync_position or self.sync_position
+        self.release, self.sync_position = log.release, log.sync_position or self.sync_position
         if log.has_data:
             self.aux[aof.HAS_DATA_FIELD] = log.has_data
         if event in (aof.END, aof.TORN):

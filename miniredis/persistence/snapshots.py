@@ -19,7 +19,7 @@ from miniredis.data_folder.disk import Disk, InThread
 from miniredis.data_folder.log_lock import is_locked
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import ProblemKind
-from miniredis.formats.aof import HAS_DATA_FIELD
+from miniredis.formats.aof import HAS_DATA_FIELD, RELEASE_FIELD
 from miniredis.formats.rdb_versions import FORMS, server_name
 from miniredis.keyspace.snapshot import FormWriter
 from miniredis.keyspace.snapshot_forms import CommandForm, Form, RdbForm, snapshot_version
@@ -107,6 +107,7 @@ class Snapshots:
             (b"ctime", b"%d" % (self.engine.keyspace.now_ms // 1000)),
             (b"used-mem", b"%d" % self.engine.memory.used()),
             (b"aof-base", b"%d" % is_log_base),
+            RELEASE_FIELD,
             *([(LOG_STATE, self._log_state)] if self._log_state and not is_log_base else []),
             # The place of the data in the stream, except in the base of a log, which is not all of the data.
             *[field for field in origin if (self._has_offset and not is_log_base) or field[0] == HAS_DATA_FIELD],

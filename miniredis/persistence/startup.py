@@ -15,7 +15,7 @@ from miniredis.data_folder.old_formats.older_log import OlderLog
 from miniredis.data_folder.settings import demand_known_format
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
-from miniredis.formats.aof import HAS_DATA_FIELD
+from miniredis.formats.aof import HAS_DATA_FIELD, RELEASE_FIELD, release_line
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.persistence.live_log import UNREAD_LOG, LiveLog
@@ -118,8 +118,13 @@ class Startup:
             engine.config.follow(["hot-memory", "save"], self.snapshots.warn_if_not_kept)
 
     def _convert(self, loading: Loading) -> None:
-        """Replace a log with older commands of modules, unless that is done, unwanted, or would hide a failure."""
-        older = loading.older
+        """Name this release after the commands of another, and replace a log with older commands of modules.
+
+        The log stays if it has been replaced already, if rewrites are unwanted, or if one would hide a failed command.
+        """
+        older, log = loading.older, self.live.log
+        if log is not None and loading.files and loading.release != RELEASE_FIELD[1]:
+            log.first_mark = release_line()
         is_replaced = older.has_old_renames or self.start_files.is_preloaded
         may_rewrite = self.engine.config.int("auto-aof-rewrite-percentage") > 0 and not self.checkpoints.is_passive
         if older.has_module_commands and may_rewrite and not is_replaced and not loading.has_failures():

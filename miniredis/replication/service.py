@@ -23,6 +23,7 @@ from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.forkless import ForklessSnapshot, forkless_snapshots
 from miniredis.dispatch.hooks import ScriptHooks
+from miniredis.formats.aof import RELEASE_FIELD
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot import SnapshotWriter
 from miniredis.keyspace.snapshot_forms import RdbForm
@@ -80,6 +81,7 @@ class _Contents:
             (b"used-mem", b"0"),
             *request.aux,
             (b"aof-base", b"0"),
+            RELEASE_FIELD,
         ]
         libraries = scripting.functions if request.has_functions else None
         self.functions = libraries.dump_libraries() if libraries is not None else []

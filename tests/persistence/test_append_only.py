@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from miniredis.data_folder.old_formats.older_log import checksum_line
-from miniredis.formats.aof import encode_command
+from miniredis.formats.aof import encode_command, release_line
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.manifest import HISTORY, ManifestEntry, parse_manifest
 from miniredis.persistence.loading import LoadError
@@ -452,7 +452,7 @@ def test_a_base_of_commands_contains_functions(start: Start, folder: Path) -> No
     server.engine.scripting.functions = None
     server.persistence.snapshots.functions.load([b"#!lua name=l"])
     server.finish("BGREWRITEAOF")
-    expected = encode_command([b"FUNCTION", b"LOAD", b"#!lua name=l"])
+    expected = release_line() + encode_command([b"FUNCTION", b"LOAD", b"#!lua name=l"])
     assert (folder / "appendonly.aof.2.base.aof").read_bytes() == expected
 
 

@@ -15,6 +15,7 @@ import pytest
 
 from embedded.processes import eventually
 from miniredis import operating_system
+from miniredis.formats.aof import release_line
 from miniredis.operating_system.processes import CHILD_NICENESS
 from miniredis.persistence import child as child_module
 from miniredis.persistence import snapshots as snapshots_module
@@ -176,7 +177,7 @@ def test_large_files_are_synced_while_they_are_written(start, disk, monkeypatch,
 
 def test_aof_use_rdb_preamble_no_starts_with_a_base_of_commands(start: Start, tmp_path: Path) -> None:
     start(appendonly="yes", aof_use_rdb_preamble="no")
-    assert (tmp_path / "appendonlydir" / "appendonly.aof.1.base.aof").read_bytes() == b""
+    assert (tmp_path / "appendonlydir" / "appendonly.aof.1.base.aof").read_bytes().startswith(release_line())
 
 
 def test_replacing_a_file_is_atomic(disk, tmp_path):

@@ -73,14 +73,22 @@ def test_an_older_log_stays_if_a_rewrite_is_needless_unwanted_or_would_hide_a_fa
     assert not DiskServer(tmp_path, appendonly="yes", **options).load().persistence.rewriter.is_scheduled
 
 
-def test_each_start_names_its_release_before_its_first_write(tmp_path: Path) -> None:
-    for command in ("SET a 1", "GET a", "SET a 2"):
-        server = replayed(tmp_path)
-        for _ in range(2):
-            server.client().run(command)
+@pytest.mark.parametrize(
+    ("older", "options", "marks"),
+    [([], {}, 0), ([], {"aof_use_rdb_preamble": "no"}, 0), ([], {"hot_memory": "1mb"}, 0), ([b"DEL", b"a"], {}, 1)],
+)
+def test_a_log_names_its_release_in_its_base_or_once_after_older_commands(
+    tmp_path: Path, older: list[bytes], options: dict[str, str], marks: int
+) -> None:
+    if older:
+        (tmp_path / "appendonly.aof").write_bytes(encode_command(older))
+    for command, has_written in [("GET a", False), ("JSON.SET a $ 1", True), ("JSON.SET a $ 2", True)]:
+        server = DiskServer(tmp_path, appendonly="yes", **options).load()
+        assert not server.persistence.startup.loaded.older.has_module_commands
+        server.client().run(command)
         assert server.persistence.stop(save=False)
-    (log,) = tmp_path.glob("appendonlydir/*.incr.aof")
-    assert log.read_bytes().startswith(release_line()) and log.read_bytes().count(release_line()) == 2
+        logged = b"".join(path.read_bytes() for path in tmp_path.glob("appendonlydir/*.incr.aof"))
+        assert logged.count(release_line()) == marks * has_written
 
 
 def test_json_mset_as_redis_and_0_6_log_it_stores_the_values_that_have_a_place() -> None:
@@ -143,7 +151,7 @@ def test_a_snapshot_of_miniredis_is_not_taken_for_one_of_redis() -> None:
         assert dialect_after({b"redis-ver": b"8.10.0", **aux}) is Dialect.OWN
 
 
-@pytest.mark.medium_after_first
+@pytest.mark.medium
 def test_replicas_of_miniredis_keep_its_dialect_through_a_failover() -> None:
     world = ServerNetwork()
     primary, first, second = [world.add(port).start() for port in (7001, 7002, 7003)]

@@ -1,4 +1,4 @@
-"""Says by which format's rules the older commands of a log ran: those before the mark of a release.
+"""Says by which format's rules the older commands of a log ran: those for which it names no release.
 
 Format 1 had commands for filters, JSON and time series with today's names, but other hash functions and rules.  These
 signs say which commands are of that format:

@@ -12,12 +12,10 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis.data_folder.disk import Disk
-from miniredis.data_folder.format_record import RELEASE_WORD
 from miniredis.data_folder.old_formats.older_log import LAST_WITH_OLD_RENAMES
 
 CHUNK: Final = 1 << 20
 _SIGNS: Final = (b"\r\nRENAME", b"\r\nTS.")
-_MARK: Final = b"\r\n" + RELEASE_WORD
 #: The first line that a server of a release without records has logged, in any log-format.  It must begin the message:
 #: other lines quote keys and the names of clients.
 _BANNER: Final = re.compile(
@@ -36,15 +34,13 @@ OLD_RENAMES: Final = (
 
 
 def may_rename_series(disk: Disk, increments: Iterable[str]) -> bool:
-    """Whether the older commands of these files may rename a series.  Raises OSError."""
+    """Whether the commands of these files may rename a series.  Raises OSError."""
     missing = set(_SIGNS)
     for path in increments:
         for offset in range(0, disk.size(path), CHUNK):
-            text, mark, _ = disk.read_part(path, offset, CHUNK + max(map(len, _SIGNS))).upper().partition(_MARK)
+            text = disk.read_part(path, offset, CHUNK + max(map(len, _SIGNS))).upper()
             if not (missing := {sign for sign in missing if sign not in text}):
                 return True
-            if mark:
-                break
     return False
 
 

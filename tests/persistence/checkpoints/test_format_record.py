@@ -14,6 +14,7 @@ from miniredis.data_folder.format_record import FORMAT, FormatRecord, NewerForma
 from miniredis.data_folder.old_formats.older_log import LAST_WITH_OLD_RENAMES
 from miniredis.data_folder.old_formats.renames import logged_format
 from miniredis.data_folder.settings import read_settings, settings_text
+from miniredis.formats.aof import RELEASE_FIELD
 from miniredis.formats.manifest import parse_manifest
 from miniredis.persistence.checks.check_aof import LogCheck, Options
 from miniredis.persistence.loading import LoadError
@@ -34,9 +35,12 @@ def set_record(folder, record):
     (folder / MANIFEST).write_bytes(manifest.format(checksum=True))
 
 
-def without_marks(server):
-    """Let it write its log as the releases before 0.10 did."""
-    server.persistence.log._release = b""
+def begin_unnamed(begin):
+    """A server whose files name no release, like those before 0.10."""
+    server = begin(aof_checkpoints="no")
+    aux = server.persistence.snapshots.aux
+    server.persistence.snapshots.aux = lambda is_log_base: [each for each in aux(is_log_base) if each != RELEASE_FIELD]
+    server.finish("BGREWRITEAOF")
     return server
 
 
@@ -84,8 +88,8 @@ def test_an_unknown_feature_refuses_the_start_and_changes_nothing(begin, place, 
 @pytest.mark.parametrize("sign", ["snapshot", "text log"])
 @pytest.mark.parametrize(("release", "samples"), [("0.4.0", b"*1"), ("0.5.0", b"*3")])
 def test_a_renamed_series_has_the_samples_that_its_release_gave_it(begin, release, samples, sign):
-    server = begin()
-    client = without_marks(server).client()
+    server = begin_unnamed(begin)
+    client = server.client()
     for line in RENAMING.split(";"):
         if release == "0.4.0" and "rename" in line:
             server.engine.delivery.begin_block()  # so that the client's last request is not logged in its place
@@ -110,21 +114,12 @@ def test_a_renamed_series_has_the_samples_that_its_release_gave_it(begin, releas
 
 
 def test_a_log_with_renamed_series_from_an_unknown_release_gets_one_warning(begin):
-    client = without_marks(server := begin()).client()
+    client = (server := begin_unnamed(begin)).client()
     for line in RENAMING.split(";"):
         client.run(line)
     assert server.persistence.stop(save=False)
     set_record(server.folder, None)
     assert [begin().said("does not say which release wrote it") for _ in range(2)] == [True, False]
-
-
-def test_a_log_that_names_its_release_needs_no_record_for_its_renames(begin):
-    client = (server := begin()).client()
-    for line in RENAMING.split(";"):
-        client.run(line)
-    assert server.persistence.stop(save=False)
-    set_record(server.folder, None)
-    assert not begin().said("does not say which release wrote it")
 
 
 def taken_by_a_server(folder):

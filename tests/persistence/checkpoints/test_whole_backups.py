@@ -129,7 +129,7 @@ def test_an_incomplete_backup_cannot_be_sealed(begin, fault):
     assert server.client().run("BACKUP SEAL").startswith(b"-ERR")
 
 
-@pytest.mark.parametrize("fault", ["release 0.4", "were written"])
+@pytest.mark.parametrize("fault", ["only the last", "were written"])
 def test_a_generation_without_all_its_segments_is_out_of_reach(begin, fault):
     server = begin(aof_history_seconds="1000")
     for number in range(3):
@@ -142,7 +142,7 @@ def test_a_generation_without_all_its_segments_is_out_of_reach(begin, fault):
     contents = read_contents(Disk(), str(folder))
     last = contents.files.segments[-1]
     assert Timeline(Disk(), server.persistence.files.manifest_path(), now_s).point_at(now_s - 2)
-    if fault == "release 0.4":
+    if fault == "only the last":
         contents.files.base, contents.files.segments, last.kind = last, [], BASE
     else:
         last.size += 1
