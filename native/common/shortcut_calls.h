@@ -30,8 +30,6 @@ import_compiled(PyObject *name, PyObject *(*create)(void), int (*execute)(PyObje
     return imported;
 }
 
-#ifndef Py_GIL_DISABLED
-
 #include <string.h>
 
 #include "digits.h"
@@ -98,11 +96,7 @@ static inline int
 is_negative_long(CPyTagged number)
 {
     const PyLongObject *object = (PyLongObject *)CPyTagged_LongAsObject(number);
-#if CPY_3_12_FEATURES
     return CPY_LONG_IS_NEGATIVE(object);
-#else
-    return Py_SIZE(object) < 0;
-#endif
 }
 
 /* A long integer is beyond every short one, so its sign decides; mypyc would create an object for the short one. */
@@ -440,5 +434,3 @@ call_method(PyObject *name, PyObject *const *args, size_t flagged_count, PyObjec
     }
     return PyObject_VectorcallMethod(name, args, flagged_count, names);
 }
-
-#endif

@@ -33,8 +33,6 @@ box_float(double number)
 
 #define PyFloat_FromDouble box_float
 
-#ifndef Py_GIL_DISABLED
-
 /* These are in shortcut_calls.h. */
 bool is_less_if_long(CPyTagged left, CPyTagged right);
 PyObject *box_int64(long long number);
@@ -143,5 +141,4 @@ append_item(PyObject *list, PyObject *item)
 #define CPyList_GetItemInt64Borrow borrowed_by_int64
 #define PyList_Append append_item
 
-#endif
 #endif

@@ -11,7 +11,7 @@
 #define MAPPED_FROM ((size_t)256 << 10)
 #define HUGE_BYTES ((size_t)1 << 30)
 
-#if defined(__GLIBC__) && !defined(Py_GIL_DISABLED)
+#ifdef __GLIBC__
 static void *(*reallocate)(void *, void *, size_t); /* Python's own function */
 static volatile int is_on;
 

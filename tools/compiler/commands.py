@@ -66,6 +66,8 @@ def _missing_tool() -> str | None:
     """None if mypyc, a C compiler and Python's headers work, otherwise a short description of what is missing."""
     if sys.implementation.name != "cpython":
         return "only CPython loads the compiled modules"
+    if sysconfig.get_config_var("Py_GIL_DISABLED"):
+        return "the code in C needs the GIL, and this Python is free-threaded"
     if find_spec("mypyc") is None:
         return "mypyc is not installed"
     if IS_WINDOWS and sysconfig.get_platform() != "win-amd64":
