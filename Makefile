@@ -61,7 +61,7 @@ if-broken = $(shell CDPATH= cd $(1) 2>/dev/null && { test -x bin/python && { tes
 .SUFFIXES:
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets counts
 .PHONY: broken marks clients serial waiting sanitizing computing nightly
-.PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs pages dist news newest lowest latest-python pins clean
+.PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs pages dist newest lowest latest-python pins clean
 .PHONY: latest-hosts latest-compiled arm64 image mutants plants on-disk simulate help help-all format-c
 .PHONY: nightly-tools nightly-coverage nightly-platforms nightly-marked nightly-simulations
 
@@ -362,11 +362,6 @@ pages: $(CLIENT_METHODS)
 ### dist: sdist, compiled wheel and pure wheel in dist/, each tried in an empty environment
 dist: $(TEST_VENV)/installed
 	@sh tests/dist.sh $(PYTHON) $(PY)
-
-### news: gather the fragments of newsfragments into NEWS.rst, under the version of the package
-news: $(TEST_VENV)/installed
-	@$(call pip,$(PY),install towncrier)
-	@$(TEST_VENV)/bin/towncrier build --yes --version "$$($(PY) -c 'import miniredis; print(miniredis.__version__)')"
 
 # The quick and medium tests, of the package as it was installed.
 TRIED := -P -m pytest -q $(PARALLEL) -p no:cacheprovider --tier quick --medium-is-quick

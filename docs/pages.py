@@ -18,7 +18,6 @@ from pathlib import Path
 
 from docs.package_diagram import drawing
 from docs.problem_kinds import declared_kinds
-from miniredis import __version__
 from miniredis.app.assembly import COMMAND_GROUPS, sentinel_groups
 from miniredis.commands.declaration import Command, add_category
 from miniredis.config.directives import all_directives
@@ -263,23 +262,6 @@ def problems_page() -> str:
     return "\n".join(lines).rstrip() + "\n"
 
 
-def news_page() -> str:
-    """The changes since the last release, from newsfragments, then those of the releases, from NEWS.rst."""
-    lines = heading("Changes", "=")
-    kinds = (("feature", "Features"), ("bugfix", "Bugfixes"), ("doc", "Documentation"), ("removal", "Removals"))
-    fragments = ROOT / "newsfragments"
-    lines += heading(f"From 0.9.0 to {__version__}", "-")
-    for kind, title in kinds:
-        texts = [path.read_text().strip() for path in sorted(fragments.glob(f"*.{kind}.rst"))]
-        if texts:
-            lines += heading(title, "~")
-            lines += ["- " + "\n  ".join(text.split("\n")) + "\n" for text in texts]
-    released = ROOT / "NEWS.rst"
-    if released.exists():
-        lines.append(re.sub(r"^=+$", lambda line: "-" * len(line.group()), released.read_text(), flags=re.MULTILINE))
-    return "\n".join(lines).rstrip() + "\n"
-
-
 def write_pages(folder: Path) -> None:
     """Write every page that has changed."""
     folder.mkdir(exist_ok=True)
@@ -295,7 +277,6 @@ def pages() -> Iterable[tuple[str, str]]:
     yield "problems.rst", problems_page()
     yield "api.rst", api_page()
     yield "machines.rst", machines_page()
-    yield "news.rst", news_page()
     yield "packages.svg", drawing(ROOT / "miniredis")
 
 

@@ -343,9 +343,6 @@ def test_only_setup_cfg_has_the_name_of_the_distribution() -> None:
     assert (found.returncode, found.stdout) == (1, b"")
 
 
-def test_news_fragments_have_a_known_type() -> None:
-    kinds = re.findall(r'\[\[tool.towncrier.type\]\]\ndirectory = "(\w+)"', (ROOT / "pyproject.toml").read_text())
-    for path in (ROOT / "newsfragments").glob("*.rst"):
-        if path.name != "README.rst":
-            assert path.name.split(".")[-2] in kinds, path.name
-            assert len(path.read_text().strip()) > 20
+def test_the_changelog_has_each_release() -> None:
+    listed = re.findall(r"^(\d+\.\d+\.\d+) +\d+\b", (ROOT / "docs/upgrading.rst").read_text(), re.MULTILINE)
+    assert re.findall(r"^(.+)\n-+$", (ROOT / "CHANGELOG.rst").read_text(), re.MULTILINE) == listed[::-1]

@@ -17,22 +17,22 @@ jobs:
     env:
       PIP_CONSTRAINT: ${{ github.workspace }}/tests/constraints.txt
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - name: The tag is the version that the package has
         if: github.ref_type == 'tag'
         run: test "v$(python -c 'import miniredis; print(miniredis.__version__)')" = "$GITHUB_REF_NAME"
-      - name: The news have been gathered
+      - name: The changelog has the version
         if: github.ref_type == 'tag'
-        run: grep -q "^miniredis ${GITHUB_REF_NAME#v} " NEWS.rst
+        run: grep -qxF "${GITHUB_REF_NAME#v}" CHANGELOG.rst
       - run: python -m pip install build
       - run: python -m build --sdist
       - run: python -m build --wheel
         env:
           MINIREDIS_COMPILE: "0"
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: dist-pure
           path: dist/*
@@ -47,7 +47,7 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: pypa/cibuildwheel@v4.4.0
         env:
           CIBW_BUILD: ${{ matrix.python }}-*
@@ -57,7 +57,7 @@ jobs:
           CIBW_BUILD_FRONTEND: build
           CIBW_TEST_COMMAND: python {project}/tests/smoke.py "$(command -v miniredis-server)"
           CIBW_TEST_COMMAND_WINDOWS: python {project}/tests/smoke.py miniredis-server
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: dist-${{ matrix.os }}-${{ matrix.python }}
           path: wheelhouse/*.whl
@@ -72,7 +72,7 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: dist-*
           path: dist

@@ -48,7 +48,6 @@ NOT_RUN = {
     ("development.rst", '"""STRREV."""'): "test_recipe.py runs it",
     ("development.rst", "def test_strrev_reverses_a_string(client):"): "test_recipe.py runs it",
     ("development.rst", "$ make simulate SEEDS=1-200"): "takes minutes; tests/system/test_simulations.py runs seeds",
-    ("development.rst", "$ make news"): "changes the news and this tree",
     ("manual.rst", "$ python3 -m venv /opt/miniredis"): "changes the machine; test_units.py starts the units",
     (
         "manual.rst",

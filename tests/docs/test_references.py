@@ -12,19 +12,17 @@ from docs.blocks import PAGES, ROOT
 
 TEXTS = sorted([*PAGES, *ROOT.glob("*.md"), *(ROOT / ".github").rglob("*.md"), ROOT / "examples" / "README.rst"])
 FORMS = sorted(path for path in (ROOT / ".github" / "ISSUE_TEMPLATE").glob("*.yml") if path.name != "config.yml")
-FOLDERS = "docs|tests|miniredis|deploy|examples|bench|native|newsfragments|twisted|\\.github"
+FOLDERS = "docs|tests|miniredis|deploy|examples|bench|native|twisted|\\.github"
 FILE = re.compile(rf"[`<]((?:{FOLDERS})/[\w./-]*\w|[A-Z]+\.(?:rst|md))[`>]")
-#: Created by a release, by a build, or in the folder of a user.
+#: Created by a build, or in the folder of a user.
 MADE = {"docs/_build", "docs/reference"}
-#: The pages that tell how a release creates this file.
-MADE_BY_A_RELEASE = {"development.rst": {"NEWS.rst"}}
 LINK = re.compile(r"<([\w./-]+)(?:#([\w-]+))?>`__|^\.\. image:: (?!reference/)(\S+)", re.MULTILINE)
 PAGE_LINK = re.compile(r":doc:`(?:[^`<]*<)?([\w/-]+)>?`")
 
 
 @pytest.mark.parametrize("path", TEXTS, ids=lambda path: path.name)
 def test_files_named_by_a_page_exist(path: Path) -> None:
-    named = set(FILE.findall(path.read_text())) - MADE - MADE_BY_A_RELEASE.get(path.name, set())
+    named = set(FILE.findall(path.read_text())) - MADE
     assert [name for name in sorted(named) if not (ROOT / name).exists()] == []
 
 
@@ -35,7 +33,7 @@ def test_links_and_pictures_of_a_page_exist(path: Path) -> None:
         assert target.exists(), target
         if section:
             assert f"\n{section}\n---" in target.read_text().lower().replace(" ", "-"), (target, section)
-    generated = {f"reference/{name}" for name in ("api", "commands", "directives", "machines", "news", "problems")}
+    generated = {f"reference/{name}" for name in ("api", "commands", "directives", "machines", "problems")}
     names = set(PAGE_LINK.findall(path.read_text())) - generated
     assert [name for name in names if not (path.parent / f"{name}.rst").exists()] == []
 

@@ -57,7 +57,6 @@ class Runner:
 def runner(tmp_path_factory):
     """After the job that builds the sdist and the pure wheel."""
     runner = Runner(tmp_path_factory.mktemp("release"))
-    (runner.checkout / "NEWS.rst").write_text(f"miniredis {VERSION} (today)\n")
     for step in JOBS["sdist"]["steps"]:
         if "run" in step:
             runner.run(step["run"], **step.get("env", {}))
