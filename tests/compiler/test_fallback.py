@@ -57,8 +57,6 @@ def test_a_failed_compilation_fails_the_build_if_it_was_required(build, monkeypa
 
 def test_a_free_threaded_python_gets_the_plain_build(monkeypatch):
     real = commands.sysconfig.get_config_var
-    monkeypatch.setattr(
-        commands.sysconfig, "get_config_var", lambda name: name == "Py_GIL_DISABLED" or config_var(name)
-    )
+    monkeypatch.setattr(commands.sysconfig, "get_config_var", lambda name: name == "Py_GIL_DISABLED" or real(name))
     monkeypatch.setattr(commands, "_missing_tool", commands._missing_tool.__wrapped__)
     assert commands.extensions() == [] and "free-threaded" in commands._missing_tool()
