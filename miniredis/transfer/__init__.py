@@ -17,6 +17,6 @@ only look: they settle the types of the columns, the keys and the schema, and st
 
 An export reads the keys in order into a temporary file, and `writers` turns that into the chosen format.
 
-Scripts rely on the guesses, so a guess changes only if its result was wrong: tests/released/test_released_tables.py.
+Scripts rely on the guesses, so a guess changes only if its result was wrong: tests/transfer/test_recorded.py.
 An ambiguous file gets a note that names an option, not a further rule.
 """

@@ -10,7 +10,6 @@ A cell that is a `Number` or a `Text` has its type from the file.  It is not gue
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
@@ -18,7 +17,7 @@ from typing import Any, Final, NamedTuple
 
 from miniredis.transfer.numbers import MARKS, Lookalikes, Reading, read_number
 from miniredis.transfer.records import ListCell, Number, Text, is_too_deep, parse_json
-from miniredis.transfer.report import Notes, TransferError, earlier_way, shown, type_option
+from miniredis.transfer.report import Notes, TransferError, as_option, shown, type_option
 
 #: What people write for "no value"; it means that only in a column that is converted.
 NO_VALUE: Final = frozenset(
@@ -69,6 +68,11 @@ class Wish(NamedTuple):
     is_from_file: bool = False
     #: The decimal mark of this column, if that is given.
     mark: str = ""
+    #: --mostly-numbers: a cell that is no number stays text, and does not stop the import.
+    allows_texts: bool = False
+
+    def option(self) -> str:
+        return "--mostly-numbers" if self.allows_texts else "--type"
 
 
 def _is_plain(joined: str, count: int, mark: str) -> bool:
@@ -156,9 +160,6 @@ class _Readings:
 class Survey:
     """Collects what the cells of one column can be.  `guesses` has the types beside numbers that may be guessed."""
 
-    #: Whether a quoted cell with blanks around it may be a number.
-    ignores_blanks = True
-
     def __init__(self, name: str, wish: Wish | None, guesses: Iterable[Type]) -> None:
         self.name = name
         self.wish = wish
@@ -193,7 +194,7 @@ class Survey:
     def add(self, lines: Sequence[int], cells: Sequence[str]) -> None:
         if not self.may_be_numbers and not self.fitting:
             return
-        if self.ignores_blanks and self.may_be_numbers and (stripped := _without_blanks(cells)) is not cells:
+        if self.may_be_numbers and (stripped := _without_blanks(cells)) is not cells:
             cells, self.has_blanks = stripped, True
             self.fitting.clear()
         cells = self._untyped(lines, cells)
@@ -273,8 +274,8 @@ class Survey:
         if not self.is_numeric():
             stray = self.readings[self.marks()[0]].stray()
             if stray and self.may_be_numbers and self.numbers > MAX_STRAYS:
-                self._keep(stray, "is not a number", notes)
-                notes.add(earlier_way("a column of mostly numbers is NUMERIC, so that ranges find them"))
+                option = as_option("--mostly-numbers", self.name)
+                self._keep(stray, f"is not a number; {option} converts the other cells", notes)
             return None
         if self._declared:
             self._keep(self._declared, f"is formatted as text; {type_option(self.name, 'number')} converts it", notes)
@@ -284,12 +285,12 @@ class Survey:
         except TransferError as question:
             if not self.has_blanks or (self.wish is not None and self.wish.is_option):
                 raise
-            notes.add(f"{shown(self.name)} stays text: {question}.")  # such a file has always been imported
+            notes.add(f"{shown(self.name)} stays text: {question}.")
             return None
         readings = self.readings[mark]
         stray = readings.stray()
         if self.wish is not None:
-            if stray and self.wish.is_option:
+            if stray and self.wish.is_option and not self.wish.allows_texts:
                 raise self._misfit(stray)
             if not readings.strays or len(readings.units) <= 1:
                 return Conversion(self.name, Type.NUMBER, mark, not self.wish.is_option, self.has_blanks)
@@ -307,9 +308,8 @@ class Survey:
 
     def _lookalike(self, mark: str, file: FileMarks) -> Cell | None:
         """A fraction that may be a version or a list."""
-        return None if self.lookalikes.is_amount else self._lookalike_of_any_name(mark, file)
-
-    def _lookalike_of_any_name(self, mark: str, file: FileMarks) -> Cell | None:
+        if self.lookalikes.is_amount:
+            return None
         if mark == ".":
             return self.lookalikes.version()
         if file.option or file.has_sure_commas or not self.lookalikes.are_pairs:
@@ -353,72 +353,6 @@ class Survey:
             f"{self._where((line, cell))} is {one} or {other}; choose with --decimal point or --decimal comma,"
             f" or keep the text with {type_option(self.name, 'text')}"
         )
-
-
-class LiteralSurvey(Survey):
-    """For --like 0.6: blanks within the quotes make a cell a text."""
-
-    ignores_blanks = False
-
-
-class WarySurvey(LiteralSurvey):
-    """For --like 0.5: what may be a version or a list stays text, also in a column such as `price`."""
-
-    def _lookalike(self, mark: str, file: FileMarks) -> Cell | None:
-        return self._lookalike_of_any_name(mark, file)
-
-
-class EagerSurvey(LiteralSurvey):
-    """For --like 0.4: what may be a version or a list, or is formatted as text, is guessed at like any other cell."""
-
-    def add(self, lines: Sequence[int], cells: Sequence[str]) -> None:
-        super().add(lines, [str(cell) if type(cell) is Text else cell for cell in cells])
-
-    def _lookalike(self, mark: str, file: FileMarks) -> Cell | None:
-        return None
-
-
-class MajoritySurvey(Survey):
-    """For --like 0.3: a column has numbers if nine in ten of its values are, or all of several but one."""
-
-    def __init__(self, name: str, wish: Wish | None, guesses: Iterable[Type]) -> None:
-        super().__init__(name, wish, guesses)
-        self._counts = dict.fromkeys(MARKS, 0)
-        self._total = 0
-        self._has_codes = False
-
-    def add(self, lines: Sequence[int], cells: Sequence[str]) -> None:
-        super().add(lines, cells)
-        for cell, count in Counter(map(str.strip, cells)).items():
-            if cell and cell.lower() not in NO_VALUE:
-                self._total += count
-                for mark in MARKS:
-                    if reading := read_number(cell, mark):
-                        self._counts[mark] += count
-                        self._has_codes |= reading.is_code and "e" not in cell.lower()
-
-    def _add_number(self, line: int, cell: str) -> None:
-        super()._add_number(line, cell)
-        self.may_be_numbers = True
-
-    def marks(self) -> list[str]:
-        return [mark for mark, count in self._counts.items() if count == max(self._counts.values())]
-
-    def is_numeric(self) -> bool:
-        numbers = max(self._counts.values())
-        are_most = numbers >= 0.9 * self._total > 0 or numbers == self._total - 1 >= MAX_STRAYS
-        return are_most and not self._has_codes and len(self.readings[self.marks()[0]].units) <= 1
-
-    def conversion(self, file: FileMarks, notes: Notes) -> Conversion | None:
-        if not self.is_numeric():
-            return super().conversion(file, notes) if self.fitting else None
-        marks = self.marks() if len(self.marks()) == 1 or file.option else [*file.evident]
-        mark = marks[0] if len(marks) == 1 else self._mark(file, notes)
-        return Conversion(self.name, Type.NUMBER, mark, has_blanks=self.has_blanks)
-
-
-#: By the value of --like.
-SURVEYS: Final = {"0.3": MajoritySurvey, "0.4": EagerSurvey, "0.5": WarySurvey, "0.6": LiteralSurvey}
 
 
 class FileMarks:

@@ -26,7 +26,7 @@ from miniredis.private_names import socket_of
 from miniredis.remote.blocking import BlockingClient, ServerClosed
 from miniredis.remote.redirections import Route, SlotMap, slot_map
 from miniredis.resp.errors import ProtocolError
-from miniredis.transfer.report import RELEASES, TransferError, shown
+from miniredis.transfer.report import TransferError, shown
 
 DEFAULT_URL: Final = "redis://127.0.0.1:6379"
 #: Keys that one SCAN looks at.
@@ -52,7 +52,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         " a password may be in REDISCLI_AUTH",
     )
     parser.add_argument("--prefix", help="the beginning of the keys (default: the name of the file and a colon)")
-    parser.add_argument("--like", choices=RELEASES, help="give the result of that release, where later ones differ")
 
 
 class ErrorReply(str):

@@ -24,15 +24,7 @@ from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.files import COMPRESSIONS, ending_of, is_other_ending, prefix_of
 from miniredis.transfer.indexes import VECTOR_CODES, dotted, indexes_at, unpacked
 from miniredis.transfer.records import AS_MEMBER, BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN, Record, parse_json, paths_of
-from miniredis.transfer.report import (
-    Findings,
-    TransferError,
-    counted,
-    is_like,
-    progress,
-    run_program,
-    shown,
-)
+from miniredis.transfer.report import Findings, TransferError, counted, progress, run_program, shown
 from miniredis.transfer.same_index import SameIndex
 from miniredis.transfer.sorting import Spool, in_natural_order
 from miniredis.transfer.writers import JsonWriter, Page, ParquetWriter, SheetWriter, TableWriter, Writer
@@ -66,8 +58,6 @@ def main(words: Sequence[str]) -> int:
 
 def _format_of(options: argparse.Namespace) -> str:
     ending = ending_of(options.file)
-    if options.like == "0.3" and ending not in (".csv", ".tsv"):
-        return str(options.format or "jsonl")
     if options.format is None and is_other_ending(ending):
         raise TransferError(f"{ending} files are not written; the formats are {', '.join(FORMATS)}")
     return str(options.format or (ending[1:] if ending[1:] in FORMATS else "jsonl"))
@@ -80,7 +70,7 @@ def _writer(form: str, spool: Spool, prefix: str, options: argparse.Namespace) -
         return JsonWriter(spool, prefix, is_array=form == "json")
     if form == "xlsx":
         return SheetWriter(spool, prefix)
-    return ParquetWriter(spool, prefix, like_0_5=is_like(options.like, "0.5"), nests=options.nested)
+    return ParquetWriter(spool, prefix, nests=options.nested)
 
 
 def _run(options: argparse.Namespace) -> int:
@@ -94,7 +84,6 @@ def _run(options: argparse.Namespace) -> int:
         raise TransferError(f"a file of the format {form} is compressed already")
     with Spool() as spool:
         writer = _writer(form, spool, prefix, options)
-        writer.is_plain = options.like == "0.3"
         with databases.connect(options.database, only_reads=True) as database, progress("Reading") as bar:
             export = Export(database, prefix.encode())
             same = SameIndex(export.indexes, prefix)
@@ -103,12 +92,12 @@ def _run(options: argparse.Namespace) -> int:
                 same.add_cells(page.documents if isinstance(writer, TableWriter) else ())
                 writer.add(page)
                 bar.update(len(page.names))
-        if not writer.count and not (writer.is_plain and export.left_out.total()):
+        if not writer.count:
             cause = f"no hash or JSON document under {shown(prefix)} can be written:"
             nothing = f"no key begins with {shown(prefix)}; name another beginning with --prefix"
             raise TransferError("\n".join([cause, *export.left_out.lines()]) if export.left_out.total() else nothing)
         mark = codecs.BOM_UTF8 if options.excel and not is_binary else b""
-        if not export.indexes or is_like(options.like, "0.7"):
+        if not export.indexes:
             _write_file(options.file, writer.write, mark)
         else:
             with TemporaryDirectory() as temporary:
@@ -122,7 +111,7 @@ def _run(options: argparse.Namespace) -> int:
             writer.notes += same.notes()
     lines = [f"Wrote {counted(writer.count, 'record')}."]
     is_renamed = options.file != "-" and prefix != prefix_of(options.file, None)
-    if is_renamed and export.indexes and not is_like(options.like, "0.7"):
+    if is_renamed and export.indexes:
         lines.append(f"An import gives the same keys only with --prefix {shlex.quote(prefix)}.")
     lines += writer.notes
     for index in export.with_synonyms:

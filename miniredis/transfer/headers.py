@@ -1,7 +1,7 @@
 """Finds the header among the first rows of a table, below its titles and comments.
 
-The rules are those of release 0.5, unless the row that they choose looks like a record.  If no better one is found, the
-import stops.  Every skipped line is shown, and a note names `--header-line`.
+The import stops if the row that the rules choose looks like a record and no better one is found.  Every skipped line is
+shown, and a note names `--header-line`.
 """
 
 from __future__ import annotations
@@ -59,14 +59,14 @@ def _is_header(cells: list[str], following: list[str], below: list[list[str]], i
     return if_unclear if own == other else own and not any(cell[:1].isalpha() for cell in above_figures)
 
 
-def find_header(rows: list[Row], text: str, notes: Notes, like_0_4: bool) -> int:
+def find_header(rows: list[Row], text: str, notes: Notes) -> int:
     """The place of the header.  `text` has the rows as they are in the file."""
     start = next((at for at, (_, cells) in enumerate(rows) if not cells[0].startswith("#")), 0)
-    if start and not like_0_4:
+    if start:
         at = _commented_header(rows, start, text)
-        at = start + _header_below_titles(rows[start:], like_0_4) if at is None else at
+        at = start + _header_below_titles(rows[start:]) if at is None else at
     else:
-        at = _header_below_titles(rows, like_0_4)
+        at = _header_below_titles(rows)
     line = rows[at][0]
     header, *data = (cells for _, cells in rows[at:])
     width = reach(rows[at - 1][1])
@@ -200,15 +200,15 @@ def _first_full_row(rows: list[list[str]]) -> tuple[int, int]:
     return next(full, 0), usual
 
 
-def _header_below_titles(numbered: list[Row], like_0_4: bool) -> int:
+def _header_below_titles(numbered: list[Row]) -> int:
     rows = [cells for _, cells in numbered]
     at, width = _first_full_row(rows)
     line, below = numbered[at][0], rows[at + 1 :]
     if at:
-        is_short = numbered[at - 1][0] + 1 == line and _is_short_header(rows[at - 1], rows[at], below, width, like_0_4)
+        is_short = numbered[at - 1][0] + 1 == line and _is_short_header(rows[at - 1], rows[at], below, width)
         begins_block = at < 2 or numbered[at - 2][0] + 2 < line
         stands_out = _has_names(rows[at - 1], rows[at:]) or _likeness(rows[at - 1], rows[at:]) == {False}
-        if is_short and (begins_block or stands_out or like_0_4):
+        if is_short and (begins_block or stands_out):
             return at - 1
         top = _header_beside_remarks(rows, at, is_short)
         if top is not None:
@@ -238,14 +238,12 @@ def _header_beside_remarks(rows: list[list[str]], full: int, has_short_header: b
     return top if has_short_header or is_apart or _names_figures(table[top], table[top + 1 :]) else None
 
 
-def _is_short_header(
-    cells: list[str], following: list[str], below: list[list[str]], width: int, like_0_4: bool
-) -> bool:
+def _is_short_header(cells: list[str], following: list[str], below: list[list[str]], width: int) -> bool:
     """Whether a row is a header whose last columns have no name, such as `name,city,`, and not a title."""
     names = [cell for cell in cells if cell]
     if len(cells) < width - 1 or any(PLAIN_NUMBER.match(name) or name.endswith(":") for name in names):
         return False
-    is_likely = not like_0_4 and _is_header(cells, following, below, len(names) > 1)
+    is_likely = _is_header(cells, following, below, len(names) > 1)
     if len(cells) >= width and (is_likely or _is_data(following, below)):
         return True
     has_names_above_numbers = any(not PLAIN_NUMBER.fullmatch(following[at]) for at in _numbers(following, below))

@@ -51,17 +51,7 @@ from miniredis.transfer.records import (
     to_text,
     value_of,
 )
-from miniredis.transfer.report import (
-    Findings,
-    Notes,
-    TransferError,
-    counted,
-    earlier_way,
-    is_like,
-    progress,
-    run_program,
-    shown,
-)
+from miniredis.transfer.report import Findings, Notes, TransferError, counted, progress, run_program, shown
 from miniredis.transfer.schema import MAX_FIELDS, Schema, schema_words
 from miniredis.transfer.schema_file import SchemaFile, read_schema_file
 from miniredis.transfer.sources import Source, TableSource, open_source
@@ -116,6 +106,7 @@ def _parser() -> argparse.ArgumentParser:
     add("--as", dest="stored_as", choices=["hash", "json"], help="default: hashes for tables, JSON documents for JSON")
     add("--index", action="store_true", help="derive a search schema, show it and create the index")
     add("--index-name", metavar="NAME", help="implies --index (default: the prefix without its colon)")
+    add("--index-stop-words", action="store_true", help="implies --index; find texts of only stop words, such as Will")
     add("--language", metavar="NAME", help="that of the new index, such as german (default: english or chinese)")
     add("--dry-run", action="store_true", help="only show what would be done")
     add(
@@ -136,6 +127,13 @@ def _parser() -> argparse.ArgumentParser:
     add = parser.add_argument_group("types (default: those of an existing index, else a guess)").add_argument
     types = ", ".join(each.value for each in Type)
     add("--type", dest="types", type=_type, action="append", default=[], metavar="COLUMN=TYPE", help=f"one of {types}")
+    add(
+        "--mostly-numbers",
+        action="append",
+        default=[],
+        metavar="COLUMN",
+        help="as --type COLUMN=number, but a record with another value there is stored and not indexed",
+    )
     add("--all-text", action="store_true", help="store all other cells as text, exactly as the file has them")
     add("--decimal", choices=["point", "comma"], help="the decimal mark of numbers such as 1,234")
     add = parser.add_argument_group("if the form of the file is not recognised").add_argument
@@ -264,22 +262,23 @@ class Import:
         self._database = database
         self._prefix = prefix.encode()
         self._options = options
-        self._like_0_3: bool = options.like == "0.3"
         self._notes = notes
         self._say = say
         self._wishes = given.wishes() if given else {}
         self._wishes |= {name: Wish(type_, is_option=True) for name, type_ in options.types}
+        self._wishes |= dict.fromkeys(options.mostly_numbers, Wish(Type.NUMBER, is_option=True, allows_texts=True))
         self._types = {name: wish.type for name, wish in self._wishes.items()}
         self._collects_guesses = given is None
         self.guesses = SchemaFile()
-        self._index: str = options.index_name or ((prefix.rstrip(":") or "index") if options.index else "")
+        wants_index = options.index or options.index_stop_words
+        self._index: str = options.index_name or ((prefix.rstrip(":") or "index") if wants_index else "")
         #: How many characters of each ID repeat the prefix.
         self._repeated_prefix = 0
-        if not (options.key or options.append or options.row_keys or is_like(options.like, "0.4")):
+        if not (options.key or options.append or options.row_keys):
             self._find_whole_keys()
         self._indexes = indexes_at(database, self._prefix) if database else []
         self._named = read_index(database, self._index.encode()) if database and self._index else None
-        self._shaper = Shaper(self._is_json(), options.stored_as is not None, notes, joins_cells=self._like_0_3)
+        self._shaper = Shaper(self._is_json(), options.stored_as is not None, notes)
         covering = [
             each for each in self._indexes if each.covers(self._prefix) and each.is_json == self._shaper.is_json
         ]
@@ -327,8 +326,6 @@ class Import:
         if stored_as := self._options.stored_as or self._source.stored_as:
             return bool(stored_as == "json")
         has_documents = self._source.has_documents
-        if self._like_0_3:
-            return has_documents
         if {each.is_json for each in self._own_indexes()} == {not has_documents} and (self._named or not has_documents):
             self._notes.add(f"The records become {_NOUNS[not has_documents]}, as the index needs; --as chooses.")
             return not has_documents
@@ -337,8 +334,8 @@ class Import:
     # -- before the first write
 
     def plan(self) -> None:
-        is_json, named, like = self._shaper.is_json, self._named, self._like_0_3
-        if named is not None and (not named.overlaps(self._prefix) or named.is_json != is_json) and not like:
+        is_json, named = self._shaper.is_json, self._named
+        if named is not None and (not named.overlaps(self._prefix) or named.is_json != is_json):
             raise TransferError(
                 f"the index {self._index} exists, but for {_NOUNS[named.is_json]} under"
                 f" {', '.join(map(shown, named.prefixes))}; name another one with --index-name"
@@ -353,7 +350,7 @@ class Import:
             raise TransferError(f"{_ONLY_DATABASE_0}; import into that one, or without --index")
         # A hash holds texts: `True` stays as it is, and a list matters only to an index.
         needs_schema = derives or self._collects_guesses
-        self._source.survey(wishes, [Type.BOOLEAN, Type.JSON] if is_json or like else [Type.JSON] * needs_schema)
+        self._source.survey(wishes, [Type.BOOLEAN, Type.JSON] if is_json else [Type.JSON] * needs_schema)
         for name in self._wishes.keys() - self._source.names:
             self._notes.add(f"The schema file has the column {shown(name)}, which the records do not have.")
         self._plan_keys()
@@ -376,7 +373,7 @@ class Import:
         self._shaper.follow(each for each in fields if each.type == "VECTOR")
         self._shaper.follow(Field((name,), name, "VECTOR") for name, each in self._types.items() if each is Type.VECTOR)
         self._shaper.follow(fields)
-        if self._key_column is None and not self._options.row_keys and (self._options.append or not like):
+        if self._key_column is None and not self._options.row_keys:
             self._plan_numbers()
         self._next_number = self._first_number
         if self._key_column is None and self._first_number == 1 and (self._options.replace or self._options.update):
@@ -412,8 +409,6 @@ class Import:
                 )
         elif not self._options.append and not self._options.row_keys:
             self._key_column = self._unique_id_column()
-            if self._key_column == "_id.$oid":
-                self._notes.add(earlier_way("the keys are not MongoDB's IDs"))
         if self._key_column != KEY_COLUMN:
             self._repeated_prefix = 0
 
@@ -462,9 +457,8 @@ class Import:
 
     def _unique_id_column(self) -> str | None:
         """A column with a gap or a repetition is passed over, unless the keys would be taken for its values."""
-        like = self._like_0_3
         found, flaws = None, {}
-        for column in id_columns(name for name in self._source.names if not (like and "." in name)):
+        for column in id_columns(self._source.names):
             try:
                 repeated_ids(column, self._source.ids(column), is_chosen=False)
                 found = column
@@ -473,8 +467,8 @@ class Import:
                 flaws[column] = str(problem)
         for column, flaw in flaws.items():
             is_like_numbers = found is None and any(each.isdecimal() for each, _ in self._source.ids(column))
-            if not like and (is_like_numbers or column.lower() in (KEY_COLUMN, *map(str.lower, self._stored_ids()))):
-                raise TransferError(f"{flaw}; {REMEDY}.  {earlier_way('the column is passed over')}")
+            if is_like_numbers or column.lower() in (KEY_COLUMN, *map(str.lower, self._stored_ids())):
+                raise TransferError(f"{flaw}; {REMEDY}")
             self._notes.add(f"{shown(column)} does not give the keys, unless --key names it: {flaw}.")
         return found
 
@@ -489,8 +483,7 @@ class Import:
             begins_as_stored = bool(first) and [first] == self._stored(0, 1)
             # With one column, nothing tells a corrected record from another one.
             may_be_all = self._source.count >= highest or (begins_as_stored and len(first) == 1)
-            is_checked = self._options.replace and not (begins_as_stored and self._options.like == "0.4")
-            if is_checked and not (may_be_all and self._owns_prefix()) and not self._ends_as_stored(highest):
+            if self._options.replace and not (may_be_all and self._owns_prefix()) and not self._ends_as_stored(highest):
                 raise TransferError(
                     "--replace: the file has no IDs, and its numbers may be those of another file's records; name the"
                     " column of the keys with --key, replace by numbers with --row-keys, or add the file with --append"
@@ -503,7 +496,7 @@ class Import:
         if highest:
             self._notes.add(f"The file is appended: its records are numbered from {self._first_number}.")
             if not self._options.append:
-                self._notes.add(earlier_way("they are numbered from 1"))
+                self._notes.add("--row-keys numbers them from 1.")
 
     def _owns_prefix(self) -> bool:
         """Whether the stored records are numbered under the name of this file."""
@@ -547,13 +540,13 @@ class Import:
         options, types, numbers = self._options, self._types, set[str]()
         # A table has had its guesses.  Hashes in JSON have only texts, whatever they stand for.
         are_hashes = self._source.stored_as == "hash" and self._source.has_documents and not self._shaper.is_json
-        if are_hashes and not options.all_text and not is_like(options.like, "0.7"):
+        if are_hashes and not options.all_text:
             types, fields = self._source.exported_types | types, NumberFields()
             for records in self._shaped():
                 for name, values in members_of(records).items():
                     fields.add(name, values)
             numbers = fields.names() - types.keys() | {name for name in types if types[name] is Type.NUMBER}
-        schema = Schema(self._shaper.is_json, types, options.like)
+        schema = Schema(self._shaper.is_json, types)
         for records in self._shaped():
             schema.add([with_numbers(each, numbers) for each in records] if numbers else records)
         return schema
@@ -580,7 +573,9 @@ class Import:
 
     def _derive_fields(self, schema: Schema) -> None:
         self._derived = schema.fields(self._notes)
-        self._index_options = schema.options(self._derived, self._options.language, self._notes)
+        self._index_options = schema.options(
+            self._derived, self._options.language, self._options.index_stop_words, self._notes
+        )
         if not self._derived:
             raise TransferError("the records have no field that can be indexed; import them without --index")
 
@@ -661,11 +656,14 @@ class Import:
     def _write_all(self) -> None:
         shaper, skipped = self._shaper, self._store.skipped
         # A hash fits any TEXT and TAG.
-        refusing = [*self._existing, *(self._derived if self._like_0_3 else ())]
+        refusing = [
+            *self._existing,
+            *(each for each in self._derived if dotted(each.place) in self._options.mostly_numbers),
+        ]
         checked = [each for each in refusing if shaper.is_json or each.type not in ("TEXT", "TAG")]
         own = self._own_indexes()
         unread = ""
-        is_chosen = self._index or self._options.stored_as or self._like_0_3
+        is_chosen = self._index or self._options.stored_as
         if not is_chosen and {each.is_json for each in own} == {not shaper.is_json}:
             unread = f"the index {shown(own[0].name)} reads {_NOUNS[own[0].is_json]}; --as chooses"
         if not self._is_searchable:

@@ -188,16 +188,14 @@ class _Frame:
 class JsonRecords:
     """`member` names the array that has the records; None if it is to be found."""
 
-    def __init__(
-        self, file: TextFile, member: str | None, notes: Notes, spool: Spool, reads_columns: bool = True
-    ) -> None:
+    def __init__(self, file: TextFile, member: str | None, notes: Notes, spool: Spool) -> None:
         self._file = file
         self._notes = notes
         self._decoder = json.JSONDecoder(parse_float=Number, parse_int=Number, parse_constant=self._no_number)
         first = _first_lines(file)[0]
         self._frame: _Frame | None = None
         with suppress(TransferError):
-            if reads_columns and member is None and (frame := _Frame(spool)).read(_Stream(file, self._decoder)):
+            if member is None and (frame := _Frame(spool)).read(_Stream(file, self._decoder)):
                 notes.add(f"The file has columns, as pandas writes them; --records {WHOLE} stores it as one record.")
                 self._frame = frame
         self._member = None if member == WHOLE or self._frame else self._find_member(member)

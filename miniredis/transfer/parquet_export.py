@@ -142,7 +142,7 @@ class Column:
         self._count = 0
         self._has_nulls = self._has_vectors = False
         self._lookalikes = Lookalikes(name)
-        self._is_text = self._is_json = self._writes_null_as_json = False
+        self._is_text = self._is_json = False
         self._decimals: int | None = 1
         self._has_gaps = False
         #: Whether it has lists or objects, which are JSON without --nested.
@@ -164,7 +164,7 @@ class Column:
             values = [*map(Number, values)]
         self.shape.add(values)
 
-    def settle(self, records: int, like_0_5: bool, nests: bool) -> None:
+    def settle(self, records: int, nests: bool) -> None:
         fitting = self.shape.common_decimals()
         self._decimals = 1 if 1 in fitting else min(fitting, default=None)
         self._has_gaps = self._count < records
@@ -172,13 +172,12 @@ class Column:
         self._is_text = self.shape.is_mixed() or is_version
         self._is_json = self._is_text and str not in self._types
         self.needs_nesting = bool(self._types & {list, dict}) and not self._has_vectors and not nests
-        if like_0_5 or self.needs_nesting:
-            self._is_text |= self._has_nulls or self.needs_nesting or self._decimals != 1
-            self._is_json = self._writes_null_as_json = self._is_text and (self._has_nulls or self._types != {str})
+        if self.needs_nesting:
+            self._is_text = self._is_json = True
 
     def is_exact(self) -> bool:
         """Whether the cells and the metadata are enough for `import`."""
-        if self._has_nulls and self._has_gaps and not self._writes_null_as_json:
+        if self._has_nulls and self._has_gaps and not self.needs_nesting:
             return False
         return self._is_json or (self._types == {str} if self._is_text else self._decimals is not None)
 
@@ -188,7 +187,7 @@ class Column:
 
     def field(self, arrow: Any) -> Any:
         metadata = {ENCODING: b"json"} if self._is_json else {}
-        if self._has_nulls and not self._has_gaps and not self._writes_null_as_json:
+        if self._has_nulls and not self._has_gaps and not self.needs_nesting:
             metadata[NULLS] = b"stored"
         if not self._is_text and self._decimals not in (1, None):
             metadata[DECIMALS] = str(self._decimals).encode()
@@ -197,7 +196,7 @@ class Column:
         )
 
     def cells(self, records: Sequence[Record]) -> list[Any]:
-        if self._writes_null_as_json:
+        if self.needs_nesting:
             return [to_json(each[self.name]) if self.name in each else None for each in records]
         convert = to_json if self._is_json else to_text if self._is_text else self.shape.converter()
         return [None if (value := each.get(self.name)) is None else convert(value) for each in records]
@@ -211,7 +210,7 @@ class Column:
         return self._decimals is None and not (isinstance(value, str) and repr(float(value)) == value)
 
 
-def _columns(batches: Iterable[Sequence[Record]], like_0_5: bool, nests: bool) -> dict[str, Column]:
+def _columns(batches: Iterable[Sequence[Record]], nests: bool) -> dict[str, Column]:
     columns: dict[str, Column] = {}
     count = 0
     for records in batches:
@@ -226,7 +225,7 @@ def _columns(batches: Iterable[Sequence[Record]], like_0_5: bool, nests: bool) -
                 columns[name] = Column(name)
             columns[name].add(values, in_hash)
     for column in columns.values():
-        column.settle(count, like_0_5, nests)
+        column.settle(count, nests)
     return columns
 
 
@@ -253,11 +252,11 @@ def _exact_values(record: Record, inexact: dict[str, Column]) -> str | None:
 
 
 def write_parquet(
-    file: IO[bytes], batches: Iterable[Sequence[Record]], again: Iterable[Sequence[Record]], like_0_5: bool, nests: bool
+    file: IO[bytes], batches: Iterable[Sequence[Record]], again: Iterable[Sequence[Record]], nests: bool
 ) -> list[str]:
     """Returns notes for the user.  The records are needed twice, since the types of the columns come first."""
     arrow, parquet = library("pyarrow", Format.PARQUET), library("pyarrow.parquet", Format.PARQUET)
-    columns = _columns(batches, like_0_5, nests)
+    columns = _columns(batches, nests)
     inexact = {name: each for name, each in columns.items() if not each.is_exact()}
     fields = [each.field(arrow) for each in columns.values()]
     extra, notes = "_exact", []

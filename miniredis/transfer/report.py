@@ -19,8 +19,6 @@ from tqdm import tqdm
 from miniredis.data_folder.argument import ArgumentError
 from miniredis.embedded.errors import OpenError
 
-#: What --like can name.
-RELEASES: Final = ("0.3", "0.4", "0.5", "0.6", "0.7")
 MAX_EXAMPLES: Final = 3
 MAX_REASONS: Final = 30
 MAX_SHOWN_LENGTH: Final = 60
@@ -36,24 +34,18 @@ def shown(value: object) -> str:
     return repr(text if len(text) <= MAX_SHOWN_LENGTH else text[:MAX_SHOWN_LENGTH] + "...")
 
 
-def earlier_way(what: str) -> str:
-    """The note for a result that differs from that of release 0.3."""
-    return f"With --like 0.3, {what}."
-
-
-def is_like(like: str | None, last_release: str) -> bool:
-    """Whether --like names this release or an earlier one."""
-    return like is not None and RELEASES.index(like) <= RELEASES.index(last_release)
-
-
-def type_option(column: str, type_: str) -> str:
-    """The option --type as it is typed in a shell.  Double quotes work on Windows too."""
-    word = f"{column}={type_}"
+def as_option(option: str, word: str) -> str:
+    """An option with its value, as it is typed in a shell.  Double quotes work on Windows too."""
+    joint = "=" if word.startswith("-") else " "
     if not word.isprintable():
         word = shown(word)
     elif not re.fullmatch(r"[\w@+=:,./-]+", word):
         word = shlex.quote(word) if re.search(r'["$`!\\]', word) else f'"{word}"'
-    return f"--type{'=' if column.startswith('-') else ' '}{word}"
+    return option + joint + word
+
+
+def type_option(column: str, type_: str) -> str:
+    return as_option("--type", f"{column}={type_}")
 
 
 def counted(count: int, noun: str) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, pairwise
@@ -13,7 +12,7 @@ from miniredis.transfer.columns import Type
 from miniredis.transfer.indexes import Field, Place, dotted, is_like_option, is_position, is_vector, json_path
 from miniredis.transfer.numbers import are_commas_in_numbers, are_lists_of_codes
 from miniredis.transfer.records import ListCell, Number, Record, members_of
-from miniredis.transfer.report import Notes, TransferError, earlier_way, is_like, shown, type_option
+from miniredis.transfer.report import Notes, TransferError, as_option, shown, type_option
 
 #: A shorter list of numbers is a list of amounts, not a vector.
 MIN_DIMENSIONS: Final = 8
@@ -76,8 +75,6 @@ class _Values:
     dimensions: int | None = None
     has_fractions: bool = False
     largest: float = 0
-    #: How many values are numbers, less those that are texts.
-    lead_of_numbers: int = 0
     with_commas: list[str] = field(default_factory=list)
     unused_separators: str = SEPARATORS
 
@@ -101,19 +98,19 @@ class _Values:
             return ""
         return next((each for each in self.texts if each.startswith("+")), "")
 
-    def are_lists(self, name: str, like: str | None) -> bool:
+    def are_lists(self, name: str) -> bool:
         """Whether commas part tags, as in `a,b`.  Unlike the parts of `Portland, OR`, tags occur in any position."""
-        if like != "0.5" and are_commas_in_numbers(self.with_commas):
-            return not is_like(like, "0.6") and are_lists_of_codes(self.with_commas, self.texts)
+        if are_commas_in_numbers(self.with_commas):
+            return are_lists_of_codes(self.with_commas, self.texts)
         if _LIST_NAME.search(name) or not any(", " in each for each in self.with_commas):
             return True
-        if like != "0.5" and _CATEGORY_NAME.search(name) and not any(map(_PHRASE.search, self.with_commas)):
+        if _CATEGORY_NAME.search(name) and not any(map(_PHRASE.search, self.with_commas)):
             parts = [part.strip() for each in set(self.with_commas) for part in each.split(",")]
             if len(set(parts)) < len(parts):
                 return True
         first = {each.partition(",")[0] for each in self.texts}
         later = {part.strip() for each in self.with_commas for part in each.split(",")[1:]}
-        return len(later & first) * 2 >= len(later) or (not is_like(like, "0.6") and self._extend_single_tags(later))
+        return len(later & first) * 2 >= len(later) or self._extend_single_tags(later)
 
     def _extend_single_tags(self, later: set[str]) -> bool:
         """Whether most cells with commas begin with what is a whole cell too, as `France, Belgium` beside `France`."""
@@ -147,24 +144,22 @@ class _Values:
         is_likely = self.has_fractions or _VECTOR_NAME.search(name) is not None
         return is_likely and self.dimensions >= MIN_DIMENSIONS and self.largest <= MAX_COMPONENT
 
-    def is_prose(self, name: str, counts_chinese: bool) -> bool:
+    def is_prose(self, name: str) -> bool:
         """Whether people will search for words of the texts, and not for whole ones."""
         words = sum(any(map(str.isalpha, word)) for text in self.texts for word in text.split(maxsplit=20))
         is_varied = len(set(self.texts)) * 2 > len(self.texts)
-        is_long = is_varied and (words >= 2 * len(self.texts) or _PROSE_NAME.search(name) is not None)
-        if counts_chinese and is_varied:
-            is_long = is_long or self.chinese_characters() >= SENTENCE_CHARACTERS * len(self.texts)
+        is_chinese = self.chinese_characters() >= SENTENCE_CHARACTERS * len(self.texts)
+        is_long = is_varied and (words >= 2 * len(self.texts) or is_chinese or _PROSE_NAME.search(name) is not None)
         return bool(self.texts) and (words >= 4 * len(self.texts) or is_long)
 
 
 class Schema:
     """Give it all records with `add`, then ask for its `fields`.  The records of hashes are flat.
 
-    `wishes` has the types that the user named.  `like` names an earlier release, whose schema is wanted.
+    `wishes` has the types that the user named.
     """
 
-    def __init__(self, is_json: bool, wishes: Mapping[str, Type], like: str | None) -> None:
-        self._like = like
+    def __init__(self, is_json: bool, wishes: Mapping[str, Type]) -> None:
         self._is_json = is_json
         self._wishes = wishes
         self._places: dict[Place, _Values] = {}
@@ -177,11 +172,9 @@ class Schema:
         if place not in self._places and len(self._places) >= MAX_PLACES:
             return
         found = self._places.setdefault(place, _Values())
-        counts = Counter(map(type, values))
-        kinds = {list if kind is ListCell else kind for kind in counts} - {type(None)}
+        kinds = {list if kind is ListCell else kind for kind in set(map(type, values))} - {type(None)}
         found.kinds |= kinds
         found.count += len(values)
-        found.lead_of_numbers += counts[Number] - counts[str]
         if str in kinds:
             found.add_texts([each for each in values if type(each) is str])
         if str in kinds and self._wishes.get(dotted(place)) is Type.GEO:
@@ -213,7 +206,11 @@ class Schema:
             elif type_ is None:
                 notes.add(f"{shown(dotted(place))} is not indexed: no type of field takes all of its values.")
                 if self._places[place].kinds == {Number, str}:
-                    notes.add(earlier_way("a member with numbers and texts is indexed as most of its values are"))
+                    as_tags, as_numbers = (
+                        type_option(dotted(place), "tag"),
+                        as_option("--mostly-numbers", dotted(place)),
+                    )
+                    notes.add(f"{as_tags} indexes all of them as texts, and {as_numbers} only the numbers.")
         if len(types) > MAX_FIELDS:
             notes.add(f"Only the {MAX_FIELDS} most frequent fields are indexed.")
         frequent = set(sorted(types, key=lambda place: -self._places[place].count)[:MAX_FIELDS])
@@ -271,24 +268,24 @@ class Schema:
     def _separator(self, place: Place, notes: Notes) -> str:
         values, name = self._places[place], dotted(place)
         if self._wishes.get(name) is not Type.EXACT:
-            if list in values.kinds or name in self._wishes or is_like(self._like, "0.4") or not values.with_commas:
+            if list in values.kinds or name in self._wishes or not values.with_commas:
                 return ","
             cell = shown(values.with_commas[0])
-            if values.are_lists(name, self._like):
+            if values.are_lists(name):
                 notes.add(f"{cell} is split into tags; {type_option(name, 'exact')} keeps it whole.")
                 return ","
             notes.add(f"{cell} is one tag; {type_option(name, 'tag')} splits it at commas.")
         return values.unused_separators[:1] or ","
 
-    def options(self, fields: list[Field], language: str | None, notes: Notes) -> list[str]:
+    def options(self, fields: list[Field], language: str | None, indexes_stop_words: bool, notes: Notes) -> list[str]:
         """The words of FT.CREATE for the language and the stop words."""
-        places = [] if is_like(self._like, "0.4") else [each.place for each in fields if each.type == "TEXT"]
+        places = [each.place for each in fields if each.type == "TEXT"]
         if language and language.lower() not in LANGUAGES.split():
             raise TransferError(f"the language {shown(language)} is none of {', '.join(LANGUAGES.split())}")
-        language = language or _language([self._places[place] for place in places], self._like, notes)
+        language = language or _language([self._places[place] for place in places], notes)
         words = ["LANGUAGE", language] if language else []
         lost = {dotted(place): found for place in places if (found := self._places[place].stopwords)}
-        if lost and self._like == "0.6":
+        if lost and indexes_stop_words:
             needed = set().union(*lost.values())
             notes.add(f"Some texts have only stop words, so these are indexed: {', '.join(sorted(needed))}.")
             left = [word for word in STOPWORDS.split() if word not in needed]
@@ -297,7 +294,7 @@ class Schema:
         for name, found in lost.items():
             notes.add(
                 f"{shown(name)} has texts of only stop words ({', '.join(sorted(found))}), which no search finds;"
-                f" {type_option(name, 'exact')} finds whole cells, and --like 0.6 indexes these words."
+                f" {type_option(name, 'exact')} finds whole cells, and --index-stop-words indexes these words."
             )
         return words
 
@@ -305,8 +302,8 @@ class Schema:
         """Empty if the place has no values of its own, and None if they do not fit one type."""
         values, name = self._places[place], dotted(place)
         wish, kinds = self._wishes.get(name), values.kinds
-        if self._like == "0.3" and kinds == {Number, str}:
-            kinds = {Number if values.lead_of_numbers >= 0 else str}
+        if wish is Type.NUMBER and Number in kinds:
+            kinds = {Number}  # --mostly-numbers leaves other values among them
         if None not in place and values.is_vector(name, wish):
             return "VECTOR"
         if wish is Type.VECTOR:
@@ -322,21 +319,21 @@ class Schema:
             if kinds != {Number} and not kinds <= {str, bool}:
                 return None
         if kinds == {Number}:
-            is_long = values.has_long_integers or (values.inexact and not is_like(self._like, "0.5"))
+            is_long = values.has_long_integers or values.inexact
             return "TAG" if is_long and wish is None and not self._is_json else "NUMERIC"
         if wish is Type.EXACT:
             return "TAG"
         if kinds == {str} and wish in (Type.TEXT, Type.TAG, Type.GEO):
             return wish.name
-        return "TEXT" if kinds <= {str, Number} and values.is_prose(name, not is_like(self._like, "0.4")) else "TAG"
+        return "TEXT" if kinds <= {str, Number} and values.is_prose(name) else "TAG"
 
 
-def _language(prose: list[_Values], like: str | None, notes: Notes) -> str | None:
+def _language(prose: list[_Values], notes: Notes) -> str | None:
     """An index either splits Chinese texts into words, or finds the other forms of English words."""
     chinese = [each for each in prose if each.chinese_characters() * 10 > sum(map(len, each.texts))]
     if not chinese:
         return None
-    if len(chinese) < len(prose) and like != "0.5":
+    if len(chinese) < len(prose):
         if all(_SPACED_NAME.fullmatch(text) for each in chinese for text in filter(_CHINESE.search, each.texts)):
             notes.add("Names in Chinese characters are split only at blanks; --language chinese splits them further.")
             return None

@@ -10,17 +10,7 @@ from itertools import chain, repeat
 from pathlib import Path
 from typing import Any, Final
 
-from miniredis.transfer.columns import (
-    KEPT,
-    SURVEYS,
-    TYPE_NAMES,
-    Conversion,
-    FileMarks,
-    MajoritySurvey,
-    Survey,
-    Type,
-    Wish,
-)
+from miniredis.transfer.columns import KEPT, TYPE_NAMES, Conversion, FileMarks, Survey, Type, Wish
 from miniredis.transfer.csv_rows import CsvRows, Quoting
 from miniredis.transfer.files import Format, ending_of, format_of, open_data
 from miniredis.transfer.json_records import WHOLE, JsonRecords, is_json
@@ -39,7 +29,7 @@ from miniredis.transfer.records import (
     to_text,
     value_of,
 )
-from miniredis.transfer.report import Findings, Notes, TransferError, is_like, progress, shown
+from miniredis.transfer.report import Findings, Notes, TransferError, progress, shown
 from miniredis.transfer.sorting import Spool
 from miniredis.transfer.tables import Table, from_cell
 from miniredis.transfer.text_file import FALLBACK, TextFile
@@ -95,7 +85,7 @@ class Source(ABC):
     def _settle(self, surveys: Sequence[Survey], skipped: Findings, has_semicolons: bool = False) -> None:
         if self.count == 0:
             raise TransferError("\n".join(["the file has no records", *skipped.lines()]))
-        # A column with blanks was text in earlier releases, so it must not change how the others are read.
+        # A column with blanks within its quotes may stay text, so it must not change how the others are read.
         marks = FileMarks([each for each in surveys if not each.has_blanks], self._mark, has_semicolons)
         self._conversions = {each.name: found for each in surveys if (found := each.conversion(marks, self._notes))}
         ambiguous = {each.name for each in surveys if each.ambiguous}
@@ -119,16 +109,14 @@ class TableSource(Source):
         self.cells: dict[str, Sequence[str]] = {}
         self._table = table
         self._delimiter = delimiter
-        self._guessing = SURVEYS.get(options.like, Survey)
 
     def survey(self, wishes: Mapping[str, Wish], guesses: Sequence[Type]) -> None:
         for name, wish in wishes.items():
             if wish.is_option and not wish.is_from_file and name not in self.names:
-                raise self.no_column("--type", name)
+                raise self.no_column(wish.option(), name)
         kept = Wish(Type.TEXT)
         wishes = {**wishes, KEY_COLUMN: kept}
-        wished = {name: wishes.get(name, kept if self._all_text else None) for name in self.names}
-        surveys = [(Survey if wish else self._guessing)(name, wish, guesses) for name, wish in wished.items()]
+        surveys = [Survey(name, wishes.get(name, kept if self._all_text else None), guesses) for name in self.names]
         skipped = Findings()
         with progress("Reading") as bar:
             for lines, columns in self._table.columns(skipped):
@@ -140,7 +128,7 @@ class TableSource(Source):
                 self._id_places.append(self._spool.write((lines, ids)))
                 for survey, cells in zip(surveys, columns, strict=True):
                     survey.add(lines, cells)
-        if self.names[0] == KEY_COLUMN and not self._mark and self._guessing is not MajoritySurvey:
+        if self.names[0] == KEY_COLUMN and not self._mark:
             # An export has its values as they were stored; only numbers that need no change get their type.
             surveys = [each for each in surveys if each.wish or not self._table.is_exact or not each.changes_cells()]
         self._settle(surveys, skipped, self._delimiter == ";")
@@ -219,7 +207,7 @@ class RecordSource(Source):
         self.names = [name for name in names if not self._may_give_keys(name) or name in with_ids or name == self._key]
         for name in wishes.keys() - names.keys() if self.count else ():
             if not wishes[name].is_from_file:
-                raise self.no_column("--type", name)
+                raise self.no_column(wishes[name].option(), name)
         self._settle(surveys, skipped)
 
     def batches(self, skipped: Findings, is_json: bool, key: str | None = None) -> Iterator[tuple[Batch, list[str]]]:
@@ -235,8 +223,9 @@ class RecordSource(Source):
                 holders = [holder_of(record, name) for record in records]
                 cells = [_text(holder.get(member)) for holder, member in holders]
                 values = conversion.values(lines, cells, is_json, self._notes)
-                for (holder, member), value in zip(holders, values, strict=True):
-                    if member in holder:
+                for (holder, member), cell, value in zip(holders, cells, values, strict=True):
+                    # A value that is not converted keeps its type, such as an object among --mostly-numbers.
+                    if member in holder and (value == "" or value is not cell):
                         holder[member] = None if value == "" else value
             yield Batch(lines, records), ids
 
@@ -275,20 +264,20 @@ def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> 
     if options.file != "-" and (folder := Path(options.file)).is_dir():
         return RecordSource(ParquetRecords(parts_in(folder), notes, max_bytes).batches, notes, options, spool)
     data, name = stack.enter_context(open_data(options.file, max_bytes))
-    form = format_of(data, "" if options.like == "0.3" else name)
+    form = format_of(data, name)
     if form is Format.PARQUET:
         return RecordSource(ParquetRecords([(data, {})], notes, max_bytes).batches, notes, options, spool)
     rows: Sheet | CsvRows
     if form is Format.XLSX:
-        rows = Sheet(data, options.sheet, options.header_line, notes, max_bytes, rounds=is_like(options.like, "0.7"))
+        rows = Sheet(data, options.sheet, options.header_line, notes, max_bytes)
     else:
         file = TextFile(data, options.encoding)
         if file.encoding == FALLBACK and not options.encoding:
             notes.add("The file is not UTF-8 and is read as Windows-1252; --encoding names another encoding.")
         if not options.delimiter and is_json(file):
-            is_whole = options.like == "0.3" or ending_of(name) in (".jsonl", ".ndjson")
+            is_whole = ending_of(name) in (".jsonl", ".ndjson")
             member = options.records or (WHOLE if is_whole else None)
-            records = JsonRecords(file, member, notes, spool, reads_columns=not is_like(options.like, "0.4"))
+            records = JsonRecords(file, member, notes, spool)
             source = RecordSource(records.batches, notes, options, spool)
             source.has_documents = True
             return source
@@ -307,6 +296,5 @@ def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> 
         exactly=from_cell if rows.is_exported and is_csv else _same if rows.is_exported or options.all_text else None,
         has_exact_names=rows.is_exported,
         keeps_rows=options.keep_rows,
-        like_0_4=is_like(options.like, "0.4"),
     )
     return TableSource(table, rows.delimiter if isinstance(rows, CsvRows) else "", notes, options, spool)

@@ -46,9 +46,7 @@ _TEXTS: Final = frozenset({str, Number})
 class Shaper:
     """Gives a record the form in which it is stored.  With `is_forced`, what a record says about itself is ignored."""
 
-    def __init__(self, is_json: bool, is_forced: bool, notes: Notes, joins_cells: bool) -> None:
-        #: Whether a list in a cell becomes tags also without an index.
-        self._joins_cells = joins_cells
+    def __init__(self, is_json: bool, is_forced: bool, notes: Notes) -> None:
         self.is_json = is_json
         self._is_forced = is_forced
         self._notes = notes
@@ -93,7 +91,7 @@ class Shaper:
             return packed(value, field.vector_type)
         text = to_text(value)
         # TAG reads texts with a separator between them.  A cell keeps its own text unless an index needs that.
-        if isinstance(value, list) and (field.type == "TAG" if field else self._joins_cells or type(value) is list):
+        if isinstance(value, list) and (field.type == "TAG" if field else type(value) is list):
             separator = field.separator if field else ","
             if all(type(each) is str and separator not in each for each in value):
                 self._notes.converted(name, "as tags", line, text, text := separator.join(value))

@@ -83,7 +83,6 @@ class Table:
         exactly: Callable[[str], str] | None = None,
         has_exact_names: bool = False,
         keeps_rows: bool = False,
-        like_0_4: bool = False,
     ) -> None:
         self._batches = batches
         self._notes = notes
@@ -97,11 +96,11 @@ class Table:
             raise TransferError("the file has no rows")
         rows = [(line, [*map(tidy, cells)]) for line, cells in given]
         text = next(batches()).text if names is None and not has_exact_names else ""
-        if names is None and not has_exact_names and not like_0_4 and has_row_names(rows, text):
+        if names is None and not has_exact_names and has_row_names(rows, text):
             notes.add("The header has no name for the first column, as in R's tables; it is called 'column1'.")
             rows[0][1].insert(0, "")
             has_no_titles = True
-        at = -1 if names is not None else 0 if has_no_titles else find_header(rows, text, notes, like_0_4)
+        at = -1 if names is not None else 0 if has_no_titles else find_header(rows, text, notes)
         self._header_line, self._header = rows[at] if names is None else (0, [])
         if names is None and exactly and has_exact_names:
             names = [*map(exactly, given[at][1])]

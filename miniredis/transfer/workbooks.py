@@ -77,7 +77,7 @@ def _time_code(number_format: str) -> str:
     return code if not has_digits and re.search(r"[dmhyse]|aaa|bb", code) else ""
 
 
-def _text_of(cell: Any, epoch: datetime.datetime, rounds: bool) -> str:
+def _text_of(cell: Any, epoch: datetime.datetime) -> str:
     """A `Number` or a `Text` if the workbook says so."""
     value = cell.value
     if value is None or value == "":
@@ -99,8 +99,7 @@ def _text_of(cell: Any, epoch: datetime.datetime, rounds: bool) -> str:
         return value.isoformat(" ").removesuffix(" 00:00:00")
     if not isinstance(value, int | float):
         return str(value)
-    digits = f"{value:.{MAX_DIGITS}g}" if rounds else repr(value)
-    text = str(value) if isinstance(value, int) else format(Decimal(digits).normalize(), "f")
+    text = str(value) if isinstance(value, int) else format(Decimal(repr(value)).normalize(), "f")
     text = _with_zeros(text, cell.number_format)
     return Number(text) if _NUMBER.fullmatch(text) else Text(text)
 
@@ -147,15 +146,9 @@ def _has_formulas_without_values(data: IO[bytes]) -> bool:
 
 
 class Sheet:
-    """The rows of a sheet from `first_line` on, as texts.  A formula gives the value that was saved with it.
+    """The rows of a sheet from `first_line` on, as texts.  A formula gives the value that was saved with it."""
 
-    `rounds`: a double gets only the 15 digits that Excel shows, as up to release 0.7.
-    """
-
-    def __init__(
-        self, data: IO[bytes], name: str | None, first_line: int, notes: Notes, max_bytes: int | None, *, rounds: bool
-    ) -> None:
-        self._rounds = rounds
+    def __init__(self, data: IO[bytes], name: str | None, first_line: int, notes: Notes, max_bytes: int | None) -> None:
         openpyxl = library("openpyxl", Format.XLSX)
         with _reading():
             book = openpyxl.load_workbook(_transitional(data), read_only=True, data_only=True, keep_links=False)
@@ -191,7 +184,7 @@ class Sheet:
             batch, size, is_full = [], 0, False
             with _reading():
                 for row in rows:
-                    batch.append([_text_of(cell, self._epoch, self._rounds) for cell in row])
+                    batch.append([_text_of(cell, self._epoch) for cell in row])
                     size += sum(map(len, batch[-1])) + len(row) + 1
                     if is_full := len(batch) >= BATCH_RECORDS or size >= BATCH_BYTES:
                         break

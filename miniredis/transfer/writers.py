@@ -59,8 +59,6 @@ class Writer(ABC):
         self.count = 0
         #: What `import` will not get back from this format.
         self.losses = Findings()
-        #: --like 0.3: nothing is added but the keys that `import` cannot derive.
-        self.is_plain = False
         #: For the user, after `write`.
         self.notes: list[str] = []
         self._repeats_prefix = prefix.endswith(":")
@@ -85,10 +83,7 @@ class Writer(ABC):
         for name, document in zip(names, documents, strict=True):
             if document is not None:
                 nested = [each for each in ID_COLUMNS if "." in each and value_of(document, each) is not None]
-                for column in (
-                    *(() if self.is_plain else nested),
-                    *(each for each in document if each.lower() in ID_COLUMNS),
-                ):
+                for column in (*nested, *(each for each in document if each.lower() in ID_COLUMNS)):
                     self._ids[column] = self._ids.get(column, 0) + (name == value_of(document, column))
         self._places.append(self._spool.write(self._kept(page)))
 
@@ -107,8 +102,7 @@ class Writer(ABC):
     def _pages(self) -> Iterator[Any]:
         for names, *rest in map(self._spool.read, self._places):
             # `import` takes names that all begin with the prefix for whole keys.
-            is_whole = self._repeats_prefix and not self.is_plain
-            yield [self._prefix + name for name in names] if is_whole else names, *rest
+            yield [self._prefix + name for name in names] if self._repeats_prefix else names, *rest
 
     @abstractmethod
     def _kept(self, page: Page) -> Any:
@@ -159,16 +153,15 @@ class JsonWriter(Writer):
 
     def write(self, file: IO[bytes]) -> None:
         # A single document with an array in it could be taken for a wrapper of records.
-        is_single = self.count == 1 and self._has_documents and not self._ids and not self.is_plain
+        is_single = self.count == 1 and self._has_documents and not self._ids
         needs_keys = self._needs_keys() or is_single
-        has_marks = self._has_hashes and not self.is_plain
         marks = {is_hash: f',"{AS_MEMBER}":"{"hash" if is_hash else "json"}"' for is_hash in (True, False)}
         between = ",\n" if self._is_array else "\n"
         before = "[\n" if self._is_array else ""
         for names, are_hashes, members in self._pages():
             if needs_keys:
                 members = [f',"{KEY_COLUMN}":{encode_basestring(a)}{b}' for a, b in zip(names, members, strict=True)]
-            if has_marks:
+            if self._has_hashes:
                 members = [each + marks[is_hash] for each, is_hash in zip(members, are_hashes, strict=True)]
             if before != between:
                 members[0] += self._types
@@ -178,9 +171,8 @@ class JsonWriter(Writer):
 
 
 class ParquetWriter(Writer):
-    def __init__(self, spool: Spool, prefix: str, like_0_5: bool, nests: bool) -> None:
+    def __init__(self, spool: Spool, prefix: str, nests: bool) -> None:
         super().__init__(spool, prefix)
-        self._like_0_5 = like_0_5
         self._nests = nests
         library("pyarrow", Format.PARQUET)
 
@@ -200,7 +192,7 @@ class ParquetWriter(Writer):
             yield records
 
     def write(self, file: IO[bytes]) -> None:
-        self.notes += write_parquet(file, self._records(), self._records(), self._like_0_5, self._nests)
+        self.notes += write_parquet(file, self._records(), self._records(), self._nests)
 
 
 class TableWriter(Writer):
@@ -254,7 +246,7 @@ class TableWriter(Writer):
             columns[name][at] = str(to_text(value))
 
     def _needs_keys(self) -> bool:
-        return super()._needs_keys() or not self._surveys or (not self.is_plain and self._would_change())
+        return super()._needs_keys() or not self._surveys or self._would_change()
 
     def _would_change(self) -> bool:
         names = list(self._surveys)

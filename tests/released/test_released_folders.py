@@ -13,7 +13,7 @@ import pytest
 import miniredis
 from miniredis.modules.search.index.lexicon import native
 from released import content, folders
-from released.transfers import run_program
+from transfer.recorded.transfers import run_program
 
 from oracle.wire import SocketConnection
 

@@ -1,6 +1,6 @@
 """Write files/ with a released miniredis: `PYTHONPATH=tests python -m released.write_files SOURCE PYTHON`.
 
-SOURCE is a checkout of the release, and PYTHON an interpreter that has it installed, with the extras xlsx and parquet.
+SOURCE is a checkout of the release, and PYTHON an interpreter that has it installed.
 Each release adds a folder to files/ and does not change the older ones.
 """
 
@@ -193,14 +193,6 @@ class Writer:
                 shutil.copytree(server.folder, Path(folder, name), ignore=shutil.ignore_patterns("*.log"))
             shutil.make_archive(str(self.target / "moved-slots"), "zip", folder)
 
-    def write_transfers(self) -> None:
-        results = subprocess.check_output([self.python, "-I", HERE / "transfers.py"])
-        (self.target / "transfers.json").write_bytes(results)
-        for module, name in ("tables", "tables.jsonl"), ("searches", "searches.jsonl"), ("layouts", "layouts.txt"):
-            command = [self.python, "-P", "-m", f"released.{module}"]
-            results = subprocess.check_output(command, env={**os.environ, "PYTHONPATH": str(HERE.parent)})
-            (self.target / name).write_bytes(results)
-
     def write_group(self) -> None:
         """Three members that were shut down; each folder is named after its port, as the state files name ports."""
         words = ["--min-sync-replicas", "1", "--appendonly", "yes", "--repl-diskless-sync-delay", "0"]
@@ -288,7 +280,6 @@ def main() -> None:
         writer.write_pages("pending", pending)
         writer.write_rewritten_includes()
         writer.write_moved_slots()
-        writer.write_transfers()
         writer.write_group()
         writer.write_lone_node()
         writer.write_mixed_cluster()

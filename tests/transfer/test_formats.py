@@ -137,8 +137,6 @@ def test_the_doubles_of_a_workbook_keep_all_digits(desk):
     book = workbook(Places=[["id", "x"], [1, 52.52000659999999], [2, 1e-7], [3, 1e20]])
     assert desk.load(saved(book), name="shop.xlsx") == 0
     assert sorted(each["x"] for each in desk.hashes().values()) == ["0.0000001", "1" + "0" * 20, "52.52000659999999"]
-    assert desk.load(saved(book), "--replace", "--like", "0.7", name="shop.xlsx") == 0
-    assert desk.hashes()["shop:1"]["x"] == "52.5200066"
 
 
 def test_a_workbook_gives_what_its_cells_show(desk):
@@ -366,8 +364,10 @@ def test_hashes_with_fields_of_their_own_are_exported_in_little_memory(desk):
     carts = [{f"sku{cart}-{item}": "1" for item in range(20)} for cart in range(200)]
     for number, cart in enumerate(carts, 1):
         desk.client.hset(f"shop:{number}", mapping=cart)
-    assert allocated_bytes(lambda: desk.export("out.jsonl", "--like", "0.3")) < 6 << 20
-    assert [*map(json.loads, (desk.folder / "out.jsonl").read_text().splitlines())] == carts
+    assert allocated_bytes(lambda: desk.export("out.jsonl")) < 6 << 20
+    assert [*map(json.loads, (desk.folder / "out.jsonl").read_text().splitlines())] == [
+        cart | {"_as": "hash"} for cart in carts
+    ]
 
 
 @pytest.mark.parametrize(

@@ -240,8 +240,8 @@ def test_a_download_of_the_console_keeps_its_keys(desk, content):
 def test_a_column_with_repeated_ids_is_passed_over_unless_keys_would_be_mistaken(desk):
     assert desk.load("sku,name\na,ann\na,bob\n") == 0
     assert desk.load("id,name\n,cy\n1,dee\n", "--prefix", "n:") == 2
-    assert "--like 0.3" in desk.output
-    assert desk.load("id,name\n,cy\n1,dee\n", "--prefix", "n:", "--like", "0.3") == 0
+    assert "--append" in desk.output
+    assert desk.load("id,name\n,cy\n1,dee\n", "--prefix", "n:", "--append") == 0
     assert desk.load("id,sku,name\nx,a,eve\n", "--prefix", "i:") == 0
     assert desk.load("id,sku,name\nx,a,eve\nx,b,flo\n", "--prefix", "i:") == 2
     assert names(desk) == {"shop:1": "ann", "shop:2": "bob", "n:1": "cy", "n:2": "dee", "i:x": "eve"}

@@ -102,19 +102,16 @@ def saved(table):
     return data.getvalue()
 
 
-@pytest.mark.parametrize(
-    ("words", "makers", "prices"),
-    [([], ["Acme", None], [10, 12.5]), (["--like", "0.4"], ['"Acme"', "null"], ["10", "12.5"])],
-)
-def test_nulls_and_whole_prices_need_no_further_column(desk, words, makers, prices):
+def test_nulls_and_whole_prices_need_no_further_column(desk):
     store(desk, {"maker": "Acme", "price": 10}, {"maker": None, "price": 12.5})
-    stored, content = desk.documents(), desk.export("out.parquet", *words)
-    assert pq.read_table(io.BytesIO(content)).to_pydict() == {"maker": makers, "price": prices, "_as": ["json"] * 2}
+    stored, content = desk.documents(), desk.export("out.parquet")
+    read = pq.read_table(io.BytesIO(content)).to_pydict()
+    assert read == {"maker": ["Acme", None], "price": [10, 12.5], "_as": ["json"] * 2}
     desk.client.flushall()
     assert desk.load(content) == 0 and desk.documents() == stored
 
 
-def test_lists_and_objects_are_json_as_in_each_release(desk):
+def test_lists_and_objects_are_json(desk):
     store(desk, {"tags": ["a"], "seat": {"n": 1}, "to": "Ann"}, {"tags": None, "to": ["Bob"]})
     read = pq.read_table(io.BytesIO(desk.export("out.parquet"))).drop_columns("_as").to_pydict()
     assert read == {"tags": ['["a"]', "null"], "seat": ['{"n":1}', None], "to": ['"Ann"', '["Bob"]']}

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from released.tables import COUNT, Table
+from transfer.recorded.tables import COUNT, Table
 
 TABLE = """id;name;zip;price;town;place;version;big
 1;Steel water bottle;10115;19,90;Portland, OR;13.4,52.5;3.10;12345678901234567
@@ -108,7 +108,7 @@ def test_a_mistake_in_a_schema_file_stores_nothing(desk, text, cause):
 def test_an_export_comes_back_with_its_types(desk, form, options):
     assert desk.load(TABLE, "--index", *options) == 0, desk.output
     written = desk.export(f"out.{form}")
-    assert "--like" not in desk.output and (b'"_types"' in written) == (bool(options) and form != "csv")
+    assert (b'"_types"' in written) == (bool(options) and form != "csv")
     advised = desk.output.partition("import the file with ")[2].rstrip(".\n").split()
     assert bool(advised) == (bool(options) and form == "csv")
     expected = state(desk)
@@ -121,7 +121,7 @@ def test_only_plain_numbers_of_exported_hashes_are_numeric(desk):
     desk.client.hset("shop:1", mapping=fields)
     desk.client.hset("shop:2", mapping=dict.fromkeys(fields, "2"))
     written, expected = desk.export("out.jsonl"), desk.hashes()
-    for words, numeric in (([], ["price"]), (["--like", "0.7"], [])):
+    for words, numeric in (([], ["price"]), (["--type", "price=tag"], [])):
         desk.client.flushall()
         assert desk.load(written, "--index", *words, name="shop") == 0
         assert [line.split()[0] for line in desk.output.splitlines() if " NUMERIC" in line] == numeric

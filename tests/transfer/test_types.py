@@ -309,7 +309,7 @@ def test_blanks_within_the_quotes_do_not_hide_a_number(desk):
     assert desk.load(content, "--index") == 0
     assert desk.hashes()["shop:1"] == {"x": "1234.50", "code": " a ", "unclear": "1,234 "}
     assert desk.found("@x:[7 7]") == ["shop:2"] and "--decimal" in desk.output
-    assert desk.load(content, "--prefix", "old:", "--like", "0.6") == 0
+    assert desk.load(content, "--prefix", "old:", "--type", "x=tag") == 0
     assert desk.hashes()["old:1"]["x"] == "1,234.50 "
 
 
@@ -322,36 +322,55 @@ def test_the_option_in_a_note_can_be_pasted_into_a_shell(desk, name):
     assert "SEPARATOR" not in desk.output
 
 
-def test_a_daily_replace_of_release_0_4_needs_only_the_same_beginning(desk):
+def test_a_replace_with_another_end_needs_row_keys(desk):
     assert desk.load("item,n\napple,1\nplum,3\n", "--prefix", "stock:") == 0
     again = "item,n\napple,1\nfig,4\nkiwi,5\n", "--prefix", "stock:", "--replace"
     assert desk.load(*again) == 2
-    assert desk.load(*again, "--like", "0.4") == 0
+    assert desk.load(*again, "--row-keys") == 0
     assert desk.hashes()["stock:3"]["item"] == "kiwi"
+
+
+def test_a_column_of_mostly_numbers_is_searched_by_range_if_the_user_wants_that(desk):
+    content = "id;net price\n1;1,50\n2;2,25\n3;3\n4;4\n5;on request\n"
+    assert desk.load(content, "--index", "--dry-run") == 0
+    option = shlex.split(re.search(r"; (--mostly-numbers .*) converts", desk.output)[1])
+    assert desk.load(content, "--index", "--dry-run", *option) == 1 and "(line 6)" in desk.output
+    assert desk.load(content, "--index", *option) == 1 and "(line 6)" in desk.output
+    assert desk.found("@net_price:[2 3]") == ["shop:2", "shop:3"]
+    assert desk.hashes()["shop:5"]["net price"] == "on request"
+    assert desk.load(content, "--mostly-numbers", "price") == 2 and "--mostly-numbers: no column" in desk.output
+
+
+def test_the_other_values_among_mostly_numbers_keep_their_types(desk):
+    sizes = [38, "XL", {"waist": 32}, True]
+    content = "".join(json.dumps({"shirt": {"size": each}}) + "\n" for each in sizes)
+    assert desk.load(content, "--index", "--mostly-numbers", "shirt.size") == 1
+    assert desk.documents() == {f"shop:{at}": {"shirt": {"size": each}} for at, each in enumerate(sizes, 1)}
+    assert desk.found("@shirt_size:[38 38]") == ["shop:1"]
 
 
 def test_a_text_of_only_stop_words_changes_no_query_unless_the_user_wants_that(desk):
     assert set(schema.STOPWORDS.encode().split()) == STOPWORDS
     assert desk.load("name\nWill\nAnn\n", "--index") == 0
-    assert desk.found("ann will") == ["shop:2"] and "--like 0.6" in desk.output
+    assert desk.found("ann will") == ["shop:2"] and "--index-stop-words" in desk.output
     desk.client.flushall()
-    assert desk.load("name\nWill\nAnn\n", "--index", "--like", "0.6") == 0
+    assert desk.load("name\nWill\nAnn\n", "--index-stop-words") == 0
     assert (desk.found("will"), desk.found("the ann")) == (["shop:1"], ["shop:2"])
 
 
 @pytest.mark.parametrize(
-    ("name", "cells", "query", "query_of_0_4"),
+    ("name", "cells", "query", "type_", "other_query"),
     [
-        ("category", ["Books, used", "Books, new"], '@category:{"Books, used"}', "@category:{used}"),
-        ("category", ["Home, Garden", "Toys, Games"], '@category:{"Home, Garden"}', "@category:{Home}"),
-        ("topic", ["Art, Film & TV", "Art, Food"], '@topic:{"Art, Film & TV"}', '@topic:{"Film & TV"}'),
-        ("category", ["Action, War", "Action, Comedy"], "@category:{War}", "@category:{War}"),
-        ("ruby", ["3.10", "2.7"], '@ruby:{"3.10"}', "@ruby:[3 4]"),
+        ("category", ["Books, used", "Books, new"], '@category:{"Books, used"}', "tag", "@category:{used}"),
+        ("category", ["Home, Garden", "Toys, Games"], '@category:{"Home, Garden"}', "tag", "@category:{Home}"),
+        ("topic", ["Art, Film & TV", "Art, Food"], '@topic:{"Art, Film & TV"}', "tag", '@topic:{"Film & TV"}'),
+        ("category", ["Action, War", "Action, Comedy"], "@category:{War}", "tag", "@category:{War}"),
+        ("ruby", ["3.10", "2.7"], '@ruby:{"3.10"}', "number", "@ruby:[3 4]"),
     ],
 )
-def test_a_column_is_found_as_in_0_5_unless_that_was_wrong(desk, name, cells, query, query_of_0_4):
+def test_a_type_gives_the_other_reading_of_a_column(desk, name, cells, query, type_, other_query):
     content = f"{name},n\n" + "".join(f'"{each}",1\n' for each in [cells[0], *cells[1:] * 4])
-    for words, asked in ([], query), (["--like", "0.4"], query_of_0_4):
+    for words, asked in ([], query), (["--type", f"{name}={type_}"], other_query):
         desk.client.flushall()
         assert desk.load(content, "--index", *words) == 0
         assert desk.found(asked) == ["shop:1"]

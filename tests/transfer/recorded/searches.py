@@ -1,7 +1,6 @@
 """What queries find in generated tables after `miniredis import --index`.
 
-`PYTHONPATH=tests PYTHON -P -m released.searches` prints searches.jsonl for the miniredis of PYTHON.  After a change of
-the generator, or of the columns of tables.py, write that file again with each release.
+As a program it prints searches.jsonl, which also depends on the columns of tables.py; see test_recorded.py.
 """
 
 from __future__ import annotations
@@ -18,9 +17,9 @@ from random import Random
 import redis
 
 from miniredis.testing import MiniRedis
-from released import tables
-from released.tables import Column, pairs, queries
-from released.transfers import run_program
+from transfer.recorded import tables
+from transfer.recorded.tables import Column, pairs, queries
+from transfer.recorded.transfers import run_program
 
 COLUMNS = [
     *tables.COLUMNS,
@@ -74,7 +73,7 @@ def questions(column: Column, cells: list[str], field: dict) -> dict[str, dict[s
     return asked
 
 
-def result_of(seed: int, server: MiniRedis, *options: str) -> tuple[dict[str, str], str]:
+def result_of(seed: int, server: MiniRedis) -> tuple[dict[str, str], str]:
     """For each "column/kind" a verdict with a checksum of all that was found, and the output of the import."""
     columns = table(seed)
     written = ([each.name, *(cell.partition("=")[0] for cell in cells)] for each, cells in columns.items())
@@ -87,7 +86,7 @@ def result_of(seed: int, server: MiniRedis, *options: str) -> tuple[dict[str, st
         call = client.execute_command
         call("FLUSHALL")
         (path := Path(folder, "t")).write_bytes(text.getvalue().encode())
-        _, output, errors = run_program(["import", str(path), f"{server.host}:{server.port}", "--index", *options])
+        _, output, errors = run_program(["import", str(path), f"{server.host}:{server.port}", "--index"])
         attributes = pairs(call("FT.INFO", "t"))["attributes"] if call("FT._LIST") else []
         fields = {each["identifier"]: each for each in map(pairs, attributes)}
         result = {}

@@ -1,7 +1,6 @@
 """Generated tables whose meaning is known, and what `miniredis import --index` makes of them.
 
-`PYTHONPATH=tests PYTHON -P -m released.tables` prints tables.jsonl for the miniredis of PYTHON; it needs openpyxl.
-After a change of the generator, write that file again with each release.
+As a program it prints tables.jsonl; see test_recorded.py.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ import openpyxl
 import redis
 
 from miniredis.testing import MiniRedis
-from released.transfers import run_program
+from transfer.recorded.transfers import run_program
 
 COUNT = 360
 
@@ -163,7 +162,7 @@ def pairs(reply: list) -> dict:
     return dict(zip(reply[::2], reply[1::2], strict=False))
 
 
-def result_of(table: Table, server: MiniRedis, *options: str) -> tuple[dict[str, str], str]:
+def result_of(table: Table, server: MiniRedis) -> tuple[dict[str, str], str]:
     """For the rows and each column a summary that begins with "right" or "wrong", and the output of the import."""
     with (
         tempfile.TemporaryDirectory() as folder,
@@ -173,7 +172,7 @@ def result_of(table: Table, server: MiniRedis, *options: str) -> tuple[dict[str,
         call = client.execute_command
         call("FLUSHALL")
         (path := Path(folder, "t")).write_bytes(table.content())
-        status, output, errors = run_program(["import", str(path), f"{server.host}:{server.port}", "--index", *options])
+        status, output, errors = run_program(["import", str(path), f"{server.host}:{server.port}", "--index"])
         reads = client.pipeline(transaction=False)
         for at in range(call("DBSIZE")):
             reads.hgetall(f"t:{at + 1}")

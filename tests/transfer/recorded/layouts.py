@@ -1,6 +1,6 @@
 """Generated CSV files with awkward titles, comments and remarks, and the line that `import` takes for their header.
 
-`PYTHONPATH=tests PYTHON -P -m released.layouts` prints layouts.txt for the miniredis of PYTHON, from 0.4 on.
+As a program it prints layouts.txt; see test_recorded.py.
 """
 
 from __future__ import annotations
@@ -58,12 +58,12 @@ def layout(seed: int) -> tuple[str, int]:
     return "".join(",".join(row) + "\n" for row in [*above, names, *data]), len(above) + 1
 
 
-def verdict_of(seed: int, **options: bool) -> tuple[str, str]:
+def verdict_of(seed: int) -> tuple[str, str]:
     """How the header was found, and what the user was told."""
     (text, line), told = layout(seed), []
     try:
         rows = CsvRows(TextFile(io.BytesIO(text.encode()), None), None, None, 0, False)
-        found = Table(rows.batches, Notes(told.append), **options)._header_line
+        found = Table(rows.batches, Notes(told.append))._header_line
     except TransferError as problem:
         return STOPPED, str(problem)
     return RIGHT if found == line else TOO_HIGH if found < line else TOO_LOW, "\n".join(told)
