@@ -26,7 +26,7 @@ from miniredis.config.directives import by_name as directives_by_name
 from miniredis.config.reference import DIFFERENT_DEFAULTS, reference_text
 from miniredis.dispatch.registry import CommandTable
 from miniredis.modules.builtin import BUILT_IN
-from miniredis.public import FORMER_MODULES, PUBLIC_MODULES
+from miniredis.public import PUBLIC_MODULES
 
 from oracle.differences import DIFFERENCES, REDIS, REDIS8, SEARCH, SERIES, VALKEY, Difference
 from oracle.gaps import ABSENT, DIFFERENT, DIFFERENT_DIRECTIVES, NOT_IMPLEMENTED, WITHOUT_EFFECT, by_name
@@ -224,11 +224,9 @@ def home_of(value: object) -> str:
 def api_page() -> str:
     lines = heading("The public API", "=")
     lines += [
-        "Programs may import these names; every later release keeps them, with their arguments and methods.  All else"
-        " is internal.  The :doc:`pages of all packages <../api/index>` have the details.  They show the"
+        "Programs may import these names; a release changes one only if its changelog names the step to take.  All"
+        " else is internal.  The :doc:`pages of all packages <../api/index>` have the details.  They show the"
         " descriptions of internal modules if you ask for them.",
-        "",
-        "Modules that import from " + ", ".join(f"``{name}``" for name in FORMER_MODULES) + " keep working too.",
         "",
     ]
     subjects = {module.name: module.subject for module in PUBLIC_MODULES}

@@ -1,6 +1,6 @@
-"""The public API: the names that programs may import, and that every later release keeps.  All else is internal.
+"""The public API: the names that programs may import.  All else is internal.
 
-The manual's page of the API, the marks in the pages of all packages, and the tests of releases read this list.
+The manual's page of the API and the marks in the pages of all packages read this list.
 """
 
 from __future__ import annotations
@@ -33,5 +33,3 @@ PUBLIC_MODULES: Final = (
     PublicModule("miniredis.server.endpoint", "Its endpoint", ("HubEndpoint",)),
     PublicModule("miniredis.server.interfaces", "The interface of its factory", ("IDirectSessions",)),
 )
-#: Modules of users imported from these up to release 0.6, so their names stay too.  `modules.api` has what they need.
-FORMER_MODULES: Final = ("miniredis.commands.key_specs", "miniredis.resp.errors", "miniredis.resp.replies")

@@ -28,7 +28,6 @@ from miniredis.app.ports.activation import Inherited
 from miniredis.app.ports.client_ports import PortsService
 from miniredis.app.services.clients import ClientsService, PubSubService
 from miniredis.app.services.ordered import OrderedService
-from miniredis.app.services.upkeep import GC_THRESHOLDS as GC_THRESHOLDS
 from miniredis.app.services.upkeep import UpkeepService
 from miniredis.app.steady_reactor import SteadyReactor, follows_wall_clock
 from miniredis.app.users import check_default_password
@@ -38,7 +37,7 @@ from miniredis.config.reader import ConfigError
 from miniredis.data_folder.cluster_backup import refusal_as_database
 from miniredis.data_folder.disk import Disk
 from miniredis.data_folder.file_claim import FileClaim
-from miniredis.dispatch.acl.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
+from miniredis.dispatch.acl.protected_mode import refusal
 from miniredis.dispatch.environment import Microseconds, TimeSource
 from miniredis.engine_commands.acl_commands import drop_retired_passwords
 from miniredis.operating_system.free_memory import available_bytes

@@ -170,10 +170,6 @@ def value_not_finite() -> ReplyError:
     return ReplyError(b"ERR value is NaN or Infinity")
 
 
-def numfields_mismatch() -> ReplyError:
-    return ReplyError(b"ERR numfields should be greater than 0 and match the provided number of fields")
-
-
 def invalid_stream_id() -> ReplyError:
     return ReplyError(b"ERR Invalid stream ID specified as stream command argument")
 

@@ -133,7 +133,6 @@ class Attribute:
 OK: Final = Preencoded(b"+OK\r\n")
 PONG: Final = Preencoded(b"+PONG\r\n")
 QUEUED: Final = Preencoded(b"+QUEUED\r\n")
-ZERO: Final = Preencoded(b":0\r\n")
 ONE: Final = Preencoded(b":1\r\n")
 EMPTY_ARRAY: Final = Preencoded(b"*0\r\n")
 NULL_ARRAY: Final = NullArray()

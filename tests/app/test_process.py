@@ -25,7 +25,7 @@ from twisted.logger import ILogObserver, globalLogPublisher
 from miniredis.app.ports.activation import Inherited
 from miniredis.app.process import ServerProcess, why_not_writable
 from miniredis.app.programs.options import start_or_exit
-from miniredis.app.service import GC_THRESHOLDS
+from miniredis.app.services.upkeep import GC_THRESHOLDS
 from miniredis.app.tap import Options, makeService
 from miniredis.config.config import SetFailed
 from miniredis.dispatch.clients.connection import ClientConnection

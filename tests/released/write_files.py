@@ -284,9 +284,6 @@ def main() -> None:
         writer.write_lone_node()
         writer.write_mixed_cluster()
         writer.write_sentinel()
-    # From the source, because compiled functions do not show their arguments.
-    names = subprocess.check_output([sys.executable, HERE / "interface.py"], env={"PYTHONPATH": str(source)})
-    (target / "interface.txt").write_bytes(names)
     print(f"wrote {target}")
 
 
