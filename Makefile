@@ -419,7 +419,7 @@ LATEST := build/latest-compiled/bin/python
 latest-compiled: $(TEST_VENV)/complete
 	@test -x $(LATEST) || $(PYTHON) tests/latest_python.py build/latest-compiled
 	@$(LATEST) tests/requirements.py quick > build/latest-compiled/wanted.txt
-	@MINIREDIS_COMPILE=1 $(call pip,$(LATEST),install . zstandard -r build/latest-compiled/wanted.txt)
+	@MINIREDIS_COMPILE=1 $(call pip,$(LATEST),install . -r build/latest-compiled/wanted.txt)
 	@$(LATEST) -P -m pytest --no-skips -q -p no:cacheprovider --tier compiled --compiled $(PARALLEL) $(ARGS)
 
 ### arm64: the tests of the containers and vector kernels in C on aarch64, under qemu-user

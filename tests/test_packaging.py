@@ -35,7 +35,6 @@ OPTIONAL = {
     "pytest": "it loads our plugin, never the other way round",
     "uwsgidecorators": "a part of uWSGI, which is imported only in its processes",
     "valkey": "for FakeValkey: whoever asks for it has the library",
-    "zstandard": "for a Python that was built without compression.zstd",
 }
 
 

@@ -31,7 +31,6 @@ SET_LISTPACK: Final = 20
 #: Added to one of these if OBJECT ENCODING reports the large encoding.
 CONVERTED: Final = 64
 #: From here on, only the codec of the type can save the value.
-PRIVATE: Final = 128
 PRIVATE_HASHES_AND_SETS: Final = 128
 PRIVATE_MODULES: Final = 192
 

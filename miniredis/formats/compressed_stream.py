@@ -8,8 +8,6 @@ choose the library; that is imported only then.
 from __future__ import annotations
 
 from collections import deque
-from contextlib import suppress
-from importlib import import_module
 from typing import Any, Final
 
 from miniredis.formats.errors import FormatError
@@ -32,15 +30,11 @@ def _lz4_decompressor() -> tuple[Any, type[Exception]]:
 
 
 def _zstandard_decompressor() -> tuple[Any, type[Exception]]:
-    """From Python's library, or from the package zstandard if Python was built without the module."""
-    with suppress(ImportError):
-        zstd = import_module("compression.zstd")
-        return zstd.ZstdDecompressor(), zstd.ZstdError
     try:
-        zstandard = import_module("zstandard")
+        from compression.zstd import ZstdDecompressor, ZstdError
     except ImportError:
-        raise FormatError("data compressed with Zstandard needs the Python package zstandard") from None
-    return zstandard.ZstdDecompressor().decompressobj(), zstandard.ZstdError
+        raise FormatError("data compressed with Zstandard needs a Python with the module compression.zstd") from None
+    return ZstdDecompressor(), ZstdError
 
 
 class CompressedStream:

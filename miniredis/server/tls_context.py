@@ -28,8 +28,6 @@ VERSIONS: Final = {
     b"tlsv1.3": SSL.OP_NO_TLSv1_3,
 }
 DEFAULT_VERSIONS: Final = (b"tlsv1.2", b"tlsv1.3")
-#: OP_NO_RENEGOTIATION, which older versions of pyOpenSSL do not define.
-NO_RENEGOTIATION: Final = 0x40000000
 VERIFY: Final = {
     b"no": SSL.VERIFY_NONE,
     b"optional": SSL.VERIFY_PEER,
@@ -123,7 +121,9 @@ def _options(config: Config) -> int:
     for word in wanted:
         if word not in VERSIONS:
             raise BadTls(f"tls-protocols: unknown version {word.decode('utf-8', 'replace')}")
-    options: int = NO_RENEGOTIATION | SSL.OP_NO_COMPRESSION | SSL.OP_SINGLE_DH_USE | SSL.OP_NO_SSLv2 | SSL.OP_NO_SSLv3
+    options: int = (
+        SSL.OP_NO_RENEGOTIATION | SSL.OP_NO_COMPRESSION | SSL.OP_SINGLE_DH_USE | SSL.OP_NO_SSLv2 | SSL.OP_NO_SSLv3
+    )
     # A client may close its sending half without a notice and still read; a request that was cut off never runs.
     options |= getattr(SSL, "OP_IGNORE_UNEXPECTED_EOF", 0)
     for name, without in VERSIONS.items():

@@ -12,7 +12,7 @@ import pytest
 
 from budget import examples
 from compiler.fixtures import build_native_fixture
-from miniredis.datatypes.flat_forms import FLAT_LIMIT, PRIVATE, FlatForms
+from miniredis.datatypes.flat_forms import FLAT_LIMIT, PRIVATE_HASHES_AND_SETS, FlatForms
 from miniredis.datatypes.records import BY_EXPIRY, BY_STAMP, END, EXPIRING_BY_STAMP, RecordsInPython
 from miniredis.datatypes.table import position_of
 from miniredis.datatypes.value import Value
@@ -40,7 +40,7 @@ class Box(Value):
 
 def with_forms(kind):
     forms = FlatForms()
-    forms.add({1: Box, PRIVATE: Box}, {})
+    forms.add({1: Box, PRIVATE_HASHES_AND_SETS: Box}, {})
     return kind(forms.openers, forms.stored_form)
 
 
@@ -65,7 +65,7 @@ def change(random, both, key, held):
     new = text(random)
     if choice < 4:
         labels = [random.choice(each) for each in ([None, -1, time], [None, 5], [None, None, 7])]
-        form = random.choice([b"\1", bytes([PRIVATE]), b"\2"])  # the last has no opener
+        form = random.choice([b"\1", bytes([PRIVATE_HASHES_AND_SETS]), b"\2"])  # the last has no opener
         return [each.put(key, new if choice < 2 else Box(form + new), *labels) for each in both]
     if choice < 7:
         values = [each.get(key) if choice == 4 else each.use(key, 5, choice == 5) for each in both]

@@ -103,18 +103,10 @@ def test_no_changed_bit_of_an_lz4_frame_goes_unnoticed():
             assert decompressor.decompress(changed) == b"some words, " * 20 or not decompressor.eof
 
 
-@pytest.mark.external
-def test_the_package_zstandard_replaces_pythons_module(monkeypatch):
-    data = compressed("zstandard")
-    monkeypatch.setitem(sys.modules, "compression.zstd", None)
-    assert read(data, 1000)[0] == KEYS
-
-
-@pytest.mark.parametrize(("codec", "package"), [("lz4", "cramjam"), ("zstandard", "zstandard")])
-def test_a_missing_library_is_named(monkeypatch, codec, package):
+@pytest.mark.parametrize(("codec", "module"), [("lz4", "cramjam"), ("zstandard", "compression.zstd")])
+def test_a_missing_library_is_named(monkeypatch, codec, module):
     data = compressed(codec)
     monkeypatch.delitem(sys.modules, "miniredis.formats.lz4_frame")
-    for name in ("compression.zstd", package):
-        monkeypatch.setitem(sys.modules, name, None)
-    with pytest.raises(FormatError, match=f"needs the Python packages? {package}"):
+    monkeypatch.setitem(sys.modules, module, None)
+    with pytest.raises(FormatError, match=f"needs .* {module}"):
         read(data, 1000)

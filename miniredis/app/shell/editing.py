@@ -28,7 +28,7 @@ class Editing:
         self._readline.set_history_length(MAX_HISTORY_LINES)
         self._readline.set_completer_delims(" ")
         self._readline.set_completer(self._complete)
-        is_libedit = "libedit" in (self._readline.__doc__ or "")
+        is_libedit = self._readline.backend == "editline"
         self._readline.parse_and_bind("bind ^I rl_complete" if is_libedit else "tab: complete")
         with suppress(OSError):
             if path:

@@ -39,7 +39,7 @@ from miniredis.modules.search.base.ast import (
     phrase,
 )
 from miniredis.modules.search.base.errors import Code, search_error
-from miniredis.modules.search.base.long_work import Steps, run_to_end
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.index.geoshape import RELATIONS
 from miniredis.modules.search.query.attributes import (
@@ -63,15 +63,6 @@ BELONGING: Final = (TokenKind.AFFIX, TokenKind.NUMBER, TokenKind.PARAMETER, Toke
 TAG_WORDS: Final = (TokenKind.WORD, TokenKind.NUMBER, TokenKind.PARAMETER, TokenKind.QUOTED)
 #: A generator that parses one part of a query and returns its node; None if there is none.
 Parsing = Generator[None, None, Node | None]
-
-
-def parse_query(
-    query: bytes, definition: Definition, stopwords: frozenset[bytes], dialect: int, parameters: dict[bytes, bytes]
-) -> Node:
-    """Parse a query.  Raises an error reply."""
-    parser = QueryParser(query, definition, stopwords, dialect, parameters)
-    run_to_end(parser.parse())
-    return parser.tree
 
 
 def _field_type(condition: Node) -> FieldType:

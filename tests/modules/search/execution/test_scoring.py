@@ -14,7 +14,7 @@ from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.scoring import Scorer, single
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.search_index import SearchIndex
-from miniredis.modules.search.query.parser import parse_query
+from modules.query_trees import parse_query
 
 #: Three documents of four words on average.  Only the first has "red" (twice) and "sea" (two places after it).
 TEXTS = [b"red red x sea z w", b"blue sky sun", b"blue sky moon"]

@@ -16,7 +16,7 @@ from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.postings import PostingReader
 from miniredis.modules.search.index.search_index import SearchIndex
-from miniredis.modules.search.query.parser import parse_query
+from modules.query_trees import parse_query
 
 DOCUMENTS = 12_000
 #: How often a step may move the reader of a word's postings.

@@ -26,9 +26,9 @@ from miniredis.modules.search.ft.commands.aggregate_commands import AGGREGATE_SY
 from miniredis.modules.search.ft.commands.queries import SEARCH_SYNTAX
 from miniredis.modules.search.ft.request import DIALECTS
 from miniredis.modules.search.index.definition import parse_definition
-from miniredis.modules.search.query.parser import parse_query
 from miniredis.testing.memory import MemoryClient
 from modules.inverted_index import index_in
+from modules.query_trees import parse_query
 from modules.servers import serving
 
 SCHEMA = (

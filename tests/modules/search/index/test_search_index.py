@@ -15,7 +15,7 @@ from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.search_index import SearchIndex
-from miniredis.modules.search.query.parser import parse_query
+from modules.query_trees import parse_query
 
 WORDS = [b"one", b"two", b"three", b"four", b"five"]
 TAGS = [b"red", b"green", b"blue"]

@@ -12,8 +12,8 @@ from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.query import lexer as query_lexer
 from miniredis.modules.search.query.expansion import expanded
 from miniredis.modules.search.query.explain import Explanation
-from miniredis.modules.search.query.parser import parse_query
 from miniredis.resp.errors import ReplyError
+from modules.query_trees import parse_query
 
 DEFINITION = parse_definition(
     b"i",
