@@ -34,7 +34,6 @@ ENVIRONMENTS = {
     "mem0": ["mem0ai", "redis<6", "redisvl<0.6"],
     "pandas": ["pandas", "pyarrow"],
     "redis": ["redis"],
-    "redis-4": ["redis<5"],
     "redis-5": ["redis<6"],
     "redis-6": ["redis<7"],
     "redis-7": ["redis<8"],

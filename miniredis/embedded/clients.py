@@ -28,7 +28,7 @@ from miniredis.redis_py.client import QuickRedis
 from miniredis.redis_py.connections import QuickAsyncConnection, QuickSocketConnection
 from miniredis.redis_py.pools import QuickAsyncPool, QuickPool
 
-with suppress(ImportError):  # older versions do not have it
+with suppress(ImportError):  # redis-py has it since 7.0
     from redis import maint_notifications
 
 PAUSE_S: Final = 0.01
@@ -51,23 +51,11 @@ class TcpConnection(QuickSocketConnection, classes.Connection):
     pass
 
 
-class AsyncConnection(QuickAsyncConnection):
-    if redis.VERSION[:2] < (5, 1):
-
-        async def can_read_destructive(self) -> bool:
-            """Whether the connection has data or was closed.
-
-            Without hiredis, these versions of redis-py return b"" for a closed connection.  Their pool takes that for
-            False.
-            """
-            return await super().can_read_destructive() is not False  # type: ignore[misc]
-
-
-class AsyncTcpConnection(AsyncConnection, classes.AsyncConnection):
+class AsyncTcpConnection(QuickAsyncConnection, classes.AsyncConnection):
     pass
 
 
-class AsyncUnixConnection(AsyncConnection, classes.AsyncUnixDomainSocketConnection):
+class AsyncUnixConnection(QuickAsyncConnection, classes.AsyncUnixDomainSocketConnection):
     pass
 
 
@@ -152,8 +140,6 @@ def _pool_options(membership: Membership, pool: type, kind: type, options: dict[
     left_out = [*OF_CLIENT, *(OF_TCP if membership.socket_path else ())]
     if not options.get("ssl"):
         left_out += [name for name in options if name == "ssl" or name.startswith("ssl_")]
-    if membership.socket_path and redis.VERSION < (5,):
-        left_out.append("socket_connect_timeout")
     left_out += [name for name in ("cache", "cache_config", "retry_on_error") if options.get(name) is None]
     given = {name: value for name, value in options.items() if name not in left_out}
     settings = _settings(membership)

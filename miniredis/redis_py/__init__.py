@@ -7,7 +7,7 @@ method that it overrides.
     pool    lends an idle connection after one `poll`      forks, listeners, metrics, gevent, Windows
     packer  encodes a short request in one call            long values, other encodings and types
     parser  parses a complete reply in one call            errors, pushes, long replies; sockets with hiredis
-    client  runs no loop of retries                        retries, metrics, asyncio, versions before 5.3
+    client  runs no loop of retries                        retries, metrics, asyncio
     fake    passes arguments and replies without a socket  all waits, errors, pushes, health checks
 
 `execute_command` and `parse_response` are still called for each command.  While a tracer or a mock replaces a method

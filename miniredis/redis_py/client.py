@@ -11,10 +11,8 @@ from miniredis.redis_py.classes import Redis
 from miniredis.redis_py.interruptions import is_interruption
 from miniredis.redis_py.originals import Originals, originals_of
 from miniredis.redis_py.pools import POOL_METHODS
-from miniredis.redis_py.versions import IS_KNOWN, POOL_TAKES_ARGUMENTS, metrics
+from miniredis.redis_py.versions import IS_KNOWN, metrics
 
-#: Older versions have little to leave out.
-HAS_SHORTCUT: Final = IS_KNOWN and not POOL_TAKES_ARGUMENTS
 LEFT_OUT: Final = (Redis, "_execute_command _send_command_parse_response"), (Retry, "call_with_retry")
 
 
@@ -28,7 +26,7 @@ class QuickRedis(Redis):
         is_answered = True
         try:
             if (
-                HAS_SHORTCUT
+                IS_KNOWN
                 and self.connection is None
                 and type(getattr(pool, "_originals", None)) is Originals  # a `QuickPool` that allows shortcuts
                 and not pool.may_retry()

@@ -65,8 +65,8 @@ def originals_of(*parts: Part) -> Originals:
 
 
 def parts_of_parser(kind: type) -> list[Part]:
-    home = library_class(kind).__module__  # before redis-py 5, it has the encoder too
-    module = sys.modules.get(f"{home.partition('.')[0]}._parsers.base") or sys.modules.get(home)
+    library = library_class(kind).__module__.partition(".")[0]
+    module = sys.modules.get(f"{library}._parsers.base")
     return [(kind, "read_response _read_response"), (getattr(module, "Encoder", None), "decode")]
 
 

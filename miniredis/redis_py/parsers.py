@@ -12,9 +12,11 @@ from typing import Any, Final
 
 from miniredis.redis_py.originals import Call, Originals, parts_of_parser
 from miniredis.redis_py.plain_values import UTF_8, parse_reply
-from miniredis.redis_py.versions import IS_KNOWN, SETS_ARE_LISTS
+from miniredis.redis_py.versions import IS_KNOWN
 
-IN_PYTHON: Final = ("PythonParser", "_RESP2Parser", "_RESP3Parser", "_AsyncRESP2Parser", "_AsyncRESP3Parser")
+#: redis-py returns a set of RESP3 as a list.
+SETS_ARE_LISTS: Final = True
+IN_PYTHON: Final = ("_RESP2Parser", "_RESP3Parser", "_AsyncRESP2Parser", "_AsyncRESP3Parser")
 
 
 class BlockingParser:

@@ -16,7 +16,7 @@ from miniredis.redis_py.classes import AsyncConnectionPool, ConnectionPool
 from miniredis.redis_py.connections import QuickConnection
 from miniredis.redis_py.interruptions import is_interruption
 from miniredis.redis_py.originals import Originals, originals_of
-from miniredis.redis_py.versions import IS_KNOWN, POOL_TAKES_ARGUMENTS, metrics
+from miniredis.redis_py.versions import IS_KNOWN, metrics
 
 #: The methods of redis-py's pools that the shortcuts leave out.
 POOL_METHODS: Final = "get_connection release ensure_connection"
@@ -65,7 +65,7 @@ class QuickPool(ConnectionPool, Shortcuts):
     def get_connection(self, *args: Any, **options: Any) -> Any:  # type: ignore[override]
         lent: list[Any] = []
         try:
-            may_lend = (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend()
+            may_lend = not (args or options) and self._may_lend()
             if may_lend and self.take_latest(lent) and lent[0]._may_skip_checks() and lent[0].is_idle():
                 return lent.pop()
         finally:
@@ -117,7 +117,7 @@ class QuickAsyncPool(AsyncConnectionPool, Shortcuts):
 
     @wraps(AsyncConnectionPool.get_connection, (), ())
     async def get_connection(self, *args: Any, **options: Any) -> Any:  # type: ignore[override]
-        if (POOL_TAKES_ARGUMENTS or not (args or options)) and self._may_lend() and self._is_free():
+        if not (args or options) and self._may_lend() and self._is_free():
             available: list[Any] = self._available_connections
             if (
                 available

@@ -12,11 +12,7 @@ VERSION: Final = tuple(part for part in redis.VERSION[:2] if isinstance(part, in
 NEWEST: Final = (8, 2)
 #: A beta may have the inner parts of the version before it.
 IS_RELEASE: Final = all(isinstance(part, int) for part in redis.VERSION)
-IS_KNOWN: Final = IS_RELEASE and (4, 6) <= VERSION <= NEWEST
-#: Older versions return a set of RESP3 as a set.
-SETS_ARE_LISTS: Final = IS_KNOWN and VERSION >= (5, 2)
-#: Later versions warn of any argument of `get_connection`.
-POOL_TAKES_ARGUMENTS: Final = VERSION < (5, 3)
+IS_KNOWN: Final = IS_RELEASE and (5, 3) <= VERSION <= NEWEST
 
 
 _providers: Final[Any] = sys.modules.get("redis.observability.providers")

@@ -130,8 +130,7 @@ class MiniRedis:
         if stage is None:
             return
         for client in self._clients:
-            # The pools of redis-py 4 have no `close`.
-            (getattr(client, "close", None) or client.disconnect)()
+            client.close()
         self._clients = []
         stage.stop()
 

@@ -34,9 +34,7 @@ SCAN_COUNT: Final = 2000
 MAX_REDIRECTS: Final = 20
 RETRY_AFTER_S: Final = 0.1
 #: For the connections of redis-py.
-SETTINGS: Final[dict[str, Any]] = {"socket_timeout": None}
-if int(redis.__version__.partition(".")[0]) >= 5:
-    SETTINGS["protocol"] = 2
+SETTINGS: Final[dict[str, Any]] = {"socket_timeout": None, "protocol": 2}
 
 Command = list[bytes]
 Address = tuple[str, int]

@@ -221,7 +221,7 @@ def _default_limit(pool_class: Any) -> int:
 
 
 def kept_connection(pool: Any) -> Any:
-    """A connection for one client alone; redis-py before 5.3 requires a command name as an argument."""
+    """A connection for one client alone; valkey-py requires a command name as an argument."""
     parameters = inspect.signature(pool.get_connection).parameters.values()
     needed = [each for each in parameters if each.default is each.empty and each.kind is each.POSITIONAL_OR_KEYWORD]
     return pool.get_connection(*["_" for _ in needed])

@@ -14,7 +14,7 @@ from redis.connection import Connection, ConnectionPool
 from miniredis.redis_py.client import QuickRedis
 from miniredis.redis_py.connections import QuickSocketConnection
 from miniredis.redis_py.pools import add_shortcuts
-from miniredis.redis_py.versions import SETS_ARE_LISTS
+from miniredis.redis_py.versions import IS_KNOWN
 from miniredis.testing.fakes.fake_clients import BlockingClient, BlockingConnection, quiet_options_of
 from miniredis.testing.in_memory.sockets import PlainParser
 
@@ -26,7 +26,7 @@ class FakeConnection(BlockingConnection, QuickSocketConnection, Connection):
     library = ("redis-py", redis.__version__)
     tcp_class = Connection
     plain_parser = PlainParser
-    sets_are_lists = SETS_ARE_LISTS
+    sets_are_lists = IS_KNOWN
     default_timeout_s = getattr(redis.connection, "DEFAULT_SOCKET_TIMEOUT", None)
 
 

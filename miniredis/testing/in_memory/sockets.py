@@ -5,16 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from redis import ConnectionError
+from redis._parsers import _RESP2Parser as PlainParser
 from redis.connection import Connection, ConnectionPool
-
-try:
-    from redis._parsers import _RESP2Parser as PlainParser
-except ImportError:  # redis-py before 5
-    from redis.connection import PythonParser as PlainParser  # type: ignore[attr-defined, no-redef, unused-ignore]
 
 from miniredis.redis_py.connections import QuickSocketConnection
 from miniredis.redis_py.pools import QuickPool
-from miniredis.redis_py.versions import SETS_ARE_LISTS
+from miniredis.redis_py.versions import IS_KNOWN
 from miniredis.testing.in_memory.memory_socket import HOST, DirectConnection, MemorySocket
 from miniredis.testing.in_memory.memory_stage import MemoryStage
 
@@ -26,7 +22,7 @@ class MemoryConnection(DirectConnection, QuickSocketConnection, Connection):
 
     failure = ConnectionError
     plain_parser = PlainParser
-    sets_are_lists = SETS_ARE_LISTS
+    sets_are_lists = IS_KNOWN
 
     def __init__(self, stage: MemoryStage, **options: Any) -> None:
         self._stage = stage

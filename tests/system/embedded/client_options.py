@@ -86,6 +86,5 @@ with miniredis.open("data") as db:
         with db.client(**options) as client:
             check(options, [client.set("k", "v"), client.get("k"), client.client_info()])
     asyncio.run(use_async(db))
-    if redis.VERSION >= (5, 1):
-        use_cache(db)
+    use_cache(db)
 print("all well")

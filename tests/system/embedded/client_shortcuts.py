@@ -24,7 +24,7 @@ if not IS_KNOWN:
 import miniredis  # noqa: E402
 from miniredis.testing import FakeAsyncRedis, FakeRedis  # noqa: E402
 
-PROTOCOLS = [{"protocol": 2}, {"protocol": 3}] if redis.VERSION >= (5,) else [{}]
+PROTOCOLS = [{"protocol": 2}, {"protocol": 3}]
 ENCODINGS = [
     {},
     {"decode_responses": True},
@@ -90,8 +90,6 @@ async def check_replies(db):
             plain = library.ConnectionPool(connection_class=library.UnixDomainSocketConnection, **plain_options(pool))
             expected = await outcomes(library.Redis(connection_pool=plain))
             for kind in kinds:
-                if kind is FakeRedis and redis.VERSION < (5, 2) and redis.utils.HIREDIS_AVAILABLE:
-                    continue  # it has the parser in Python, whose sets are not those of hiredis in these versions
                 pairs = zip(await outcomes(kind(**options)), expected, strict=True)
                 wrong = [(str(ours)[:200], str(theirs)[:200]) for ours, theirs in pairs if ours != theirs]
                 assert not wrong, (kind, options, wrong)
@@ -191,7 +189,7 @@ async def is_called(owner, name, client):
 
 async def check_unread_reply_is_noticed(client):
     pool = client.connection_pool
-    connection = await result(pool.get_connection(*["_"] * (redis.VERSION < (5, 3))))
+    connection = await result(pool.get_connection())
     await result(connection.send_packed_command([b"ECHO first\r\nECHO second\r\n"]))
     assert await result(connection.read_response()) == b"first"
     await result(pool.release(connection))

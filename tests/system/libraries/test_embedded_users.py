@@ -55,7 +55,7 @@ URL_LIBRARIES = {
 
 #: The last release of each minor version of redis-py, and 8.0.0, which differs on Unix sockets.
 REDIS_PY = """
-    4.6.0 5.0.8 5.1.1 5.2.1 5.3.1 6.0.0 6.1.1 6.2.0 6.3.0 6.4.0 7.0.1 7.1.1 7.2.2 7.3.1 7.4.1 8.0.0 8.0.1 8.1.0 8.2.1
+    5.3.1 6.0.0 6.1.1 6.2.0 6.3.0 6.4.0 7.0.1 7.1.1 7.2.2 7.3.1 7.4.1 8.0.0 8.0.1 8.1.0 8.2.1
 """.split()  # noqa: SIM905
 
 
@@ -95,7 +95,7 @@ def test_caching_libraries_memoize_more_than_fits_in_memory(tmp_path: Path) -> N
     run("caches", "memoize_twice.py", tmp_path)
 
 
-@pytest.mark.parametrize("environment", nightly_except(["redis-4", "redis-5", "redis-6", "redis-7"], "redis-4"))
+@pytest.mark.parametrize("environment", nightly_except(["redis-5", "redis-6", "redis-7"], "redis-5"))
 def test_clients_work_with_older_major_versions_of_redis_py(environment: str, tmp_path: Path) -> None:
     run(environment, "clients_kill.py", tmp_path)
 

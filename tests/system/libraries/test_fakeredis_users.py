@@ -23,9 +23,7 @@ def run(environment: str, folder: Path, *words: str) -> str:
     return output_of(program("python"), "-P", *words, folder=folder, PYTHONPATH=path, PYTEST_ADDOPTS="")
 
 
-@pytest.mark.parametrize(
-    "environment", nightly_except(["redis-4", "redis-5", "redis-6", "redis-7", "redis"], "redis-4", "redis")
-)
+@pytest.mark.parametrize("environment", nightly_except(["redis-5", "redis-6", "redis-7", "redis"], "redis-5", "redis"))
 def test_servers_in_memory_work_with_each_major_version_of_redis_py(environment: str, tmp_path: Path) -> None:
     version = run(environment, tmp_path, str(USERS / "fake_clients.py"))
     assert version.startswith(environment.partition("-")[2])
@@ -34,7 +32,7 @@ def test_servers_in_memory_work_with_each_major_version_of_redis_py(environment:
 def test_they_work_with_an_old_version_beside_hiredis(tmp_path: Path) -> None:
     (tmp_path / "packages").mkdir()
     (tmp_path / "packages" / "hiredis").symlink_to(Path(hiredis.__file__).parent)
-    assert run("redis-4", tmp_path, str(USERS / "fake_clients.py")).startswith("4")
+    assert run("redis-5", tmp_path, str(USERS / "fake_clients.py")).startswith("5")
 
 
 def test_a_suite_for_fakeredis_passes_without_a_change(tmp_path: Path) -> None:
