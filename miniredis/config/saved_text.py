@@ -7,16 +7,10 @@ an error that names the cause.
 
 from __future__ import annotations
 
+import codecs
+import json
 from typing import Final
 
-#: Byte-order marks; a longer one is listed before one that is its prefix.
-_MARKS: Final = (
-    (b"\xef\xbb\xbf", "utf-8"),
-    (b"\xff\xfe\x00\x00", "utf-32-le"),
-    (b"\x00\x00\xfe\xff", "utf-32-be"),
-    (b"\xff\xfe", "utf-16-le"),
-    (b"\xfe\xff", "utf-16-be"),
-)
 #: Characters that look like a blank: no-break, thin and ideographic spaces, a zero-width space, a byte-order mark.
 _BLANKS: Final = (b"\xc2\xa0", b"\xe2\x80\xaf", b"\xe2\x80\x89", b"\xe3\x80\x80", b"\xe2\x80\x8b", b"\xef\xbb\xbf")
 #: Typographic quotes and their ASCII equivalents.
@@ -46,25 +40,14 @@ def plain_text(data: bytes) -> bytes:
 
 
 def _decoded(data: bytes) -> bytes:
-    """`data` in UTF-8, without a byte-order mark."""
-    for mark, encoding in _MARKS:
-        if data.startswith(mark):
-            rest = data[len(mark) :]
-            return rest if encoding == "utf-8" else _as_utf8(rest, encoding)
-    # Without a mark, UTF-16 is recognised by the zero bytes beside the first letters.
-    if len(data) >= 4 and data[1] == data[3] == 0 and data[0] != 0 and data[2] != 0:
-        return _as_utf8(data, "utf-16-le")
-    if len(data) >= 4 and data[0] == data[2] == 0 and data[1] != 0 and data[3] != 0:
-        return _as_utf8(data, "utf-16-be")
-    return data
-
-
-def _as_utf8(data: bytes, encoding: str) -> bytes:
+    """`data` in UTF-8, without a byte-order mark.  Other bytes stay: a guessed code page would change a password."""
+    encoding = json.detect_encoding(data)
+    if encoding.startswith("utf-8") or not any(data):
+        return data.removeprefix(codecs.BOM_UTF8)
     try:
         return data.decode(encoding).encode()
     except UnicodeError as problem:
-        name = encoding[:6].upper()
-        raise NotText(f"it begins as {name} and does not go on so; save it as UTF-8") from problem
+        raise NotText(f"it begins as {encoding[:6].upper()} and does not go on so; save it as UTF-8") from problem
 
 
 def plain_line(line: bytes) -> bytes:

@@ -32,7 +32,7 @@ from miniredis.transfer.records import (
 from miniredis.transfer.report import Findings, Notes, TransferError, progress, shown
 from miniredis.transfer.sorting import Spool
 from miniredis.transfer.tables import Table, from_cell
-from miniredis.transfer.text_file import FALLBACK, TextFile
+from miniredis.transfer.text_file import TextFile
 from miniredis.transfer.workbooks import Sheet
 
 #: Names of members that are remembered, for messages and previews.
@@ -272,8 +272,9 @@ def open_source(options: argparse.Namespace, notes: Notes, stack: ExitStack) -> 
         rows = Sheet(data, options.sheet, options.header_line, notes, max_bytes)
     else:
         file = TextFile(data, options.encoding)
-        if file.encoding == FALLBACK and not options.encoding:
-            notes.add("The file is not UTF-8 and is read as Windows-1252; --encoding names another encoding.")
+        if file.encoding != "utf-8" and not options.encoding:
+            example = f", as in {shown(word)}" if (word := file.example()) else ""
+            notes.add(f"The file is read as {file.encoding}{example}; --encoding names another encoding.")
         if not options.delimiter and is_json(file):
             is_whole = ending_of(name) in (".jsonl", ".ndjson")
             member = options.records or (WHOLE if is_whole else None)

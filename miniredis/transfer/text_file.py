@@ -7,23 +7,54 @@ import io
 import re
 from collections.abc import Iterator
 from functools import partial
+from itertools import dropwhile, islice
 from typing import IO, Final
 
-from miniredis.transfer.files import CHUNK, other_format
+from miniredis.transfer.files import other_format
 from miniredis.transfer.records import KEY_COLUMN
 from miniredis.transfer.report import TransferError
 
-#: The mark of UTF-32 begins like that of UTF-16, so it comes first.
-MARKS: Final = {
-    codecs.BOM_UTF32_LE: "utf-32",
-    codecs.BOM_UTF32_BE: "utf-32",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}
+BLOCK_BYTES: Final = 4096
+#: The blocks from which the encoding is found; chardet reads no more.
+SAMPLE_BLOCKS: Final = 48
 #: What spreadsheets in Western Europe and the Americas write unless UTF-8 is chosen.
-FALLBACK: Final = "cp1252"
-_UNDECODED: Final = re.compile("[\udc80-\udcff]")
+WESTERN: Final = "Windows-1252"
+#: Another code page must lead by this factor: with few accents, chardet often takes Western names for Baltic ones.
+WESTERN_WEIGHT: Final = 2
+_WORD: Final = re.compile(r'[^ \t\r\n,;|"]+')
 _MARKUP: Final = re.compile(r"\s*<(\?xml|!doctype|!--|[a-z][\w:.-]*(\s[^<>]*)?>\s*(<|\Z))", re.IGNORECASE)
+
+
+def _is_utf_8(data: bytes) -> bool:
+    return data.decode("utf-8", "ignore").encode() == data
+
+
+def _is_mostly_utf_8(data: bytes) -> bool:
+    """Whether at least half of the bytes beyond ASCII are valid UTF-8."""
+    valid, plain = data.decode("utf-8", "ignore").encode(), data.decode("ascii", "ignore")
+    return len(valid) - len(plain) >= len(data) - len(valid)
+
+
+def _encoding_of(data: IO[bytes]) -> str:
+    """The sample begins where ASCII ends, since that may be late in the file."""
+    head = data.read(BLOCK_BYTES)
+    data.seek(0)
+    blocks = dropwhile(bytes.isascii, iter(partial(data.read, BLOCK_BYTES), b""))
+    sample = b"".join(islice(blocks, SAMPLE_BLOCKS)) or head
+    # NUL is a sign of UTF-16 or binary data, but an export may have any characters.
+    may_be_utf_8 = b"\0" not in head or head.removeprefix(codecs.BOM_UTF8).startswith(KEY_COLUMN.encode())
+    # chardet would take damaged UTF-8 for a code page, and so garble the rest.  `lines` names the damaged line.
+    if may_be_utf_8 and _is_mostly_utf_8(sample):
+        return "utf-8"
+    import chardet  # its models take time and memory, and most files do not need them
+
+    found = chardet.detect_all(
+        sample, ignore_threshold=True, encoding_era=chardet.EncodingEra.MODERN_WEB, prefer_superset=True
+    )
+    best = max(found, key=lambda each: each["confidence"] * (WESTERN_WEIGHT if each["encoding"] == WESTERN else 1))
+    if best["encoding"] is None:
+        raise other_format("not text")
+    return best["encoding"]
 
 
 class TextFile:
@@ -31,36 +62,18 @@ class TextFile:
 
     def __init__(self, data: IO[bytes], encoding: str | None) -> None:
         self._data = data
-        self.encoding = encoding or self._find_encoding()
+        self.encoding = encoding or _encoding_of(data)
+        self._is_guessed_western = not encoding and self.encoding == WESTERN
         data.seek(0)
         #: The first characters.
         self.head = data.read(1024).decode(self.encoding, "replace").lstrip("\ufeff").lstrip()
         if _MARKUP.match(self.head):
             raise other_format("XML or HTML")
 
-    def _find_encoding(self) -> str:
-        head = self._data.read(4096)
-        for mark, encoding in MARKS.items():
-            if head.startswith(mark):
-                return encoding
-        # An export may have any characters.
-        is_export = head.removeprefix(codecs.BOM_UTF8).startswith(KEY_COLUMN.encode())
-        odd, even = (0, 0) if is_export else (head[1::2].count(0), head[::2].count(0))
-        if abs(odd - even) * 4 > len(head):
-            return "utf-16-le" if odd > even else "utf-16-be"
-        if odd + even and len(re.findall(rb"[\0-\x08]", head)) * 50 > len(head):
-            raise other_format("not text")
-        self._data.seek(0)
-        decoder = codecs.getincrementaldecoder("utf-8")("surrogateescape")
-        has_errors = has_utf_8 = False
-        for chunk in iter(partial(self._data.read, CHUNK), b""):
-            text = decoder.decode(chunk)
-            if not text.isascii():
-                valid = _UNDECODED.sub("", text)
-                has_errors = has_errors or len(valid) < len(text)
-                has_utf_8 = has_utf_8 or not valid.isascii()
-        # A file with both is damaged UTF-8, and `lines` says where.
-        return FALLBACK if (has_errors or decoder.decode(b"", final=True)) and not has_utf_8 else "utf-8"
+    def example(self) -> str:
+        """The first word that is not ASCII, by which a user sees whether the encoding is right; empty without one."""
+        words = (word for line in self.lines(limit=BLOCK_BYTES) if not line.isascii() for word in _WORD.findall(line))
+        return next((word for word in words if not word.isascii()), "")
 
     def lines(self, *, is_exact: bool = False, limit: int = -1) -> Iterator[str]:
         """The lines with their ends; one that is longer than `limit` comes in pieces.
@@ -74,6 +87,8 @@ class TextFile:
             for line in text if limit < 0 else iter(partial(text.readline, limit), ""):
                 if not line.isascii():
                     line.encode()  # fails for a byte that the encoding does not have
+                    if self._is_guessed_western and _is_utf_8(line.encode(WESTERN)):
+                        raise UnicodeError  # files in two encodings were joined
                     line = line.lstrip("\ufeff") if number == 1 or not is_exact else line
                 if line.endswith(("\n", "\r")):
                     number += 1

@@ -19,6 +19,7 @@ from embedded.processes import run_python
 UNUSED = (
     "OpenSSL",
     "asyncio",
+    "chardet",
     "concurrent.futures",
     "cryptography",
     "difflib",

@@ -30,6 +30,15 @@ def test_byte_order_marks_encodings_and_line_ends_are_removed(data: bytes) -> No
     assert plain_text(data).rstrip(b"\n") == CLEAN.encode().rstrip(b"\n")
 
 
+@pytest.mark.parametrize("mark", [b"", b"\xef\xbb\xbf"])
+def test_a_password_in_a_code_page_keeps_its_bytes(mark: bytes) -> None:
+    assert plain_text(mark + CLEAN.encode("cp1252")) == CLEAN.encode("cp1252")
+
+
+def test_a_file_of_only_padding_is_empty() -> None:
+    assert plain_text(bytes(7)) == b""
+
+
 def test_mixed_line_ends_are_recognized() -> None:
     assert plain_text(b"port 1\r\n# remark\rhz 2\n") == b"port 1\n# remark\nhz 2\n"
     assert plain_text(b'requirepass "a\rb"\nport 1\n') == b'requirepass "a\rb"\nport 1\n'

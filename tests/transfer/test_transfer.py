@@ -54,6 +54,32 @@ def test_every_form_of_a_table_gives_the_same_hashes(desk, content):
     assert desk.hashes() == STORED
 
 
+@pytest.mark.parametrize(
+    ("text", "encoding", "told"),
+    [
+        ("Zoë Adams", "cp1252", "Windows-1252, as in 'Zoë'; --encoding"),
+        ("Kraków Gdańsk Wrocław Łódź", "cp1250", "Windows-1250"),
+        ("Иван Петров", "cp1251", "Windows-1251"),
+        ("山田 太郎", "shift_jis", "CP932"),
+        ("é", "utf-8", ""),
+        ("\x1b$B$3$s\x1b(B", "utf-8", ""),
+    ],
+)
+@pytest.mark.medium
+def test_the_encoding_is_found_and_named(desk, text, encoding, told):
+    assert desk.load(f"id,name\n1,{text}\n".encode(encoding)) == 0
+    assert desk.hashes()["shop:1"]["name"] == text
+    assert f"is read as {told}" in desk.output if told else "is read as" not in desk.output
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("encoding", ["utf-8", "cp1252", "utf-16-le"])
+def test_the_first_letter_beyond_ascii_may_come_late(desk, encoding):
+    rows = "".join(f"{number},{'some words ' * 500}end\n" for number in range(50))
+    assert desk.load(f"id,name\n{rows}last,Köln\n".encode(encoding)) == 0
+    assert desk.client.hget("shop:last", "name") == "Köln"
+
+
 def test_rows_that_are_not_data_are_named_by_their_lines(desk):
     assert desk.load(CLEAN + "page 2\n4,a,b,c,d\nTotal,,,1228\n\nMade by hand,,,\n") == 1
     assert desk.hashes() == STORED
@@ -72,6 +98,7 @@ def test_rows_that_are_not_data_are_named_by_their_lines(desk):
         (b"PK\x03\x04rest", "save it as CSV"),
         (gzip.compress(CLEAN.encode(), mtime=0)[:-9], "compressed file is damaged"),
         ("id,name\n1,Köln\n".encode() + "2,Genève\n".encode("cp1252"), "line 3 is not in the encoding utf-8"),
+        ("id,name\n1,Genève à Noël\n".encode("cp1252") + "2,Köln\n".encode(), "line 3 is not in the encoding Windows"),
         ("id,site\n1,a,x\n2,b,y\n", "more cells than the 2 columns"),
         ("", "no rows"),
         ('<?xml version="1.0"?>\n<a>1,2</a>\n<a>3,4</a>', "is XML"),
