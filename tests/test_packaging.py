@@ -8,6 +8,7 @@ from pathlib import Path
 
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
+from setuptools import find_namespace_packages
 
 from requirements import SETUP, TO_BUILD, all_requirements, requirements
 from syntax_trees import nodes_of, tree_of
@@ -52,10 +53,13 @@ def imported_from_elsewhere() -> set[str]:
     return found - set(sys.stdlib_module_names) - {"miniredis", "_typeshed"} - set(OPTIONAL)
 
 
-def test_every_folder_is_in_the_package_list() -> None:
-    listed = SETUP["options"]["packages"].split()
-    folders = [".".join(path.parent.relative_to(ROOT).parts) for path in (ROOT / "miniredis").rglob("__init__.py")]
-    assert sorted(listed) == sorted([*folders, "twisted.plugins"])
+def test_the_packages_are_ours_and_the_plugin_of_twisted() -> None:
+    patterns = {name: text.split(", ") for name, text in SETUP["options.packages.find"].items()}
+    found = [ROOT / name.replace(".", "/") for name in find_namespace_packages(ROOT, **patterns)]
+    # A deleted package leaves its folder of cached code behind.
+    with_code = {folder for folder in found if any(folder.glob("*.py"))}
+    assert with_code == {path.parent for top in ("miniredis", "twisted") for path in (ROOT / top).rglob("*.py")}
+    assert not [*(ROOT / "twisted").rglob("__init__.py")]
 
 
 def test_every_data_file_is_in_the_package() -> None:
