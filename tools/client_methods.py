@@ -226,7 +226,7 @@ from twisted.internet.defer import Deferred
 
 from miniredis.client import shapes
 from miniredis.client.shapes import Caller
-from miniredis.client.values import Value, Values, many
+from miniredis.client.values import Value, Values, many, row_of
 
 
 '''

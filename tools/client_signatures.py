@@ -255,7 +255,11 @@ class Signature:
             else:
                 # BYPOLYGON num-vertices longitude latitude [longitude latitude ...]
                 name = self._name(first.token)
-                statements = [f'words += ["{first.token}", len({name})]', f"for row in {name}:", "    words += row"]
+                statements = [
+                    f'words += ["{first.token}", len({name})]',
+                    f"for row in {name}:",
+                    "    words += row_of(row)",
+                ]
                 self._put(name, "Sequence[Sequence[Value]]", statements, argument.optional)
         elif argument.token and len(leaves) == 2 and first.multiple and second.multiple:
             # STREAMS key [key ...] id [id ...]
@@ -269,7 +273,7 @@ class Signature:
         elif are_leaves and argument.multiple and argument.repeats_token:
             # CONFIG name value [CONFIG name value ...]
             name = self._name(argument.token)
-            statements = [f"for row in {name}:", f'    words += ["{argument.token}", *row]']
+            statements = [f"for row in {name}:", f'    words += ["{argument.token}", *row_of(row)]']
             self._put(name, "Sequence[Sequence[Value]]", statements, argument.optional)
         elif are_leaves and argument.multiple:
             if argument.optional or argument.token:
@@ -281,7 +285,10 @@ class Signature:
             else:
                 name = self._name("rows")
                 self._put(
-                    name, "Sequence[Sequence[Value]]", [f"for row in {name}:", "    words += row"], optional=False
+                    name,
+                    "Sequence[Sequence[Value]]",
+                    [f"for row in {name}:", "    words += row_of(row)"],
+                    optional=False,
                 )
         elif are_leaves and argument.token and argument.optional:
             # LIMIT offset count

@@ -9,7 +9,7 @@ from typing import Any
 from twisted.internet.defer import Deferred
 
 from miniredis.client.errors import NoScript, RedisError
-from miniredis.client.redis_py_forms import RedisPyMethods
+from miniredis.client.methods import Methods
 from miniredis.client.values import Value, to_bytes
 
 
@@ -40,8 +40,16 @@ class Script:
             return await self._commands.execute("EVAL" + self._suffix, self.source, *rest)
 
 
-class Commands[T](RedisPyMethods[T]):
+class Commands[T](Methods[T]):
     """The interface of clients, pipelines and transactions."""
+
+    def delete(self, *keys: Value) -> Deferred[int]:
+        """DEL."""
+        return self.del_(*keys)
+
+    def type(self, key: Value) -> Deferred[T]:
+        """TYPE."""
+        return self.type_(key)
 
     def script(self, source: Value, *, reads_only: bool = False) -> Script:
         """`await client.script(source)(keys, arguments)`."""

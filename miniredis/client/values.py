@@ -44,6 +44,13 @@ def many(values: Value | Iterable[Value]) -> list[Value]:
     return list(values)
 
 
+def row_of(row: Sequence[Value]) -> Sequence[Value]:
+    """Refuse a text, such as a key of a dict that was given for rows: its letters would be sent as arguments."""
+    if isinstance(row, bytes | str):
+        raise UsageError(f"a row must be a tuple, such as (score, member) for ZADD, not {type(row).__name__}")
+    return row
+
+
 def words_of(values: Iterable[Value]) -> list[bytes]:
     words = [to_bytes(value) for value in values]
     if not words:

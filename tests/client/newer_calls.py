@@ -72,7 +72,7 @@ NEWER_CALLS: Final[list[Any]] = [
     lambda c: c.sexpiretime("members", "a"),
     lambda c: c.spexpiretime("members", "a"),
     lambda c: c.spersist("members", "a"),
-    lambda c: c.zadd("timed", {"a": 1}),
+    lambda c: c.zadd("timed", [(1, "a")]),
     lambda c: c.zexpire("timed", 100, "a"),
     lambda c: c.zpexpire("timed", 100_000, "a"),
     lambda c: c.zexpireat("timed", 4_102_444_800, "a"),

@@ -639,3 +639,10 @@ def test_an_exclusive_connection_is_reused_after_its_release(network, client):
     client.moved("it went away")
     network.pump()
     assert not network.alive()
+
+
+def test_zadd_refuses_a_dict_whose_keys_could_pass_for_rows(network, client):
+    with pytest.raises(UsageError, match="score, member"):
+        client.zadd("z", {"10": 5})
+    assert network.wait(client.zadd("z", [(5, "10")])) == 1
+    assert network.wait(client.type("z")) == b"zset"

@@ -197,7 +197,7 @@ def test_commands_with_keys_of_several_slots_are_split(wait, cluster):
     assert wait(cluster.mget("c", "x", "a", "b")) == [b"3", None, b"1", b"2"]
     assert wait(cluster.exists("a", "b", "nosuch")) == 2
     assert wait(cluster.touch("a", "b")) == 2
-    assert wait(cluster.delete("a", "b")) == 2 if hasattr(cluster, "delete") else wait(cluster.del_("a", "b")) == 2
+    assert wait(cluster.delete("a", "b")) == 2
     assert wait(cluster.unlink("c", "x")) == 1
     for words in (["SINTER", "a", "b"], ["MSETNX", "a", 1, "b", 2]):
         with pytest.raises(CrossSlot):
