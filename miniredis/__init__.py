@@ -4,6 +4,8 @@
 """
 
 __version__ = "0.10.0"
+#: The oldest release that works beside this one in replication, groups and clusters; see dispatch/older_peers.py.
+OLDEST_PEER = "0.9"
 #: The Redis this server names wherever one is asked for (INFO, HELLO, --version, files, scripts): clients and tools
 #: look for features by it.
 REDIS_VERSION = "8.10.0"

@@ -13,6 +13,7 @@ from miniredis.cluster.protocol.elections import Obstacle, best_sibling
 from miniredis.cluster.protocol.membership import OWN_ID
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, NOFAILOVER, PFAIL, ClusterNode
 from miniredis.cluster.protocol.ranges import Ranges, mask_of, ranges_of
+from miniredis.dispatch.older_peers import TOO_OLD, UPGRADE
 from miniredis.dispatch.problems import Finding, ProblemKind
 from miniredis.keyspace.slots import SLOTS
 from miniredis.server.outgoing import CLOSED, remedy_for
@@ -343,6 +344,8 @@ def _explain(node: ClusterNode) -> tuple[str, str]:
     cause = node.link_failure or "It does not answer on the bus"
     if cause == OWN_ID:
         return cause, "Stop the node that was started from the copy, and start it with an empty folder."
+    if cause == TOO_OLD:
+        return cause, UPGRADE
     if cause == protection.NOT_LOOPBACK:
         return cause, protection.REMEDY
     if cause == CLOSED or "cluster-secret" in cause:

@@ -46,8 +46,6 @@ class Receiver:
         self.version: int = 0
         #: The modules of a Redis, which reports no failed command and has one database; None for other servers.
         self.modules: set[bytes] | None = None
-        #: A miniredis up to 0.5 expires and evicts keys during an import, so no command may rely on an earlier one.
-        self.needs_whole_values: bool = False
         #: The keys that a Redis has got with expiring fields.  It expires these during an import, with the same effect.
         self.volatile_keys: set[bytes] = set()
 
@@ -164,8 +162,6 @@ class SlotForm(Form):
 
     def write_missing(self, table: Table, key: bytes) -> None:
         self._select_table(table)
-        if self.receiver.needs_whole_values:
-            self.output.command([b"ASKING"])
         self.output.command([b"DEL", key])
 
     def write_strings(self, table: Table, pairs: list[bytes]) -> None:
@@ -179,7 +175,7 @@ class SlotForm(Form):
         if self.receiver.version > 0:
             return self.receiver.version
         lowest = rdb_version_of(self.registry.codec(value).code_for(value))
-        return lowest if self.receiver.needs_whole_values else max(lowest, REDIS_7_2_RDB_VERSION)
+        return max(lowest, REDIS_7_2_RDB_VERSION)
 
     def _admit(self, key: bytes, value: object, version: int) -> int:
         """Note a value that will be sent, and return its type code.  Raises FormatError if the target lacks that."""
@@ -195,7 +191,7 @@ class SlotForm(Form):
 
     def write(self, saved: SavedKey, value: object, sink: RdbSink) -> None:
         self._select_table(saved.table)
-        if isinstance(value, bytes) and not self.receiver.needs_whole_values:
+        if isinstance(value, bytes):
             expiry = [b"PXAT", b"%d" % max(saved.expiry_ms, 1)] if saved.expiry_ms >= 0 else []
             self.output.command([b"SET", saved.key, value, *expiry])
         else:
@@ -205,12 +201,11 @@ class SlotForm(Form):
         self._mark_as_kept(saved)
 
     def _restore(self, saved: SavedKey, payload: bytes) -> None:
-        verb = b"RESTORE-ASKING" if self.receiver.needs_whole_values else b"RESTORE"
         expiry_ms = max(saved.expiry_ms, 1) if saved.expiry_ms >= 0 else 0
-        self.output.command([verb, saved.key, b"%d" % expiry_ms, payload, b"REPLACE", b"ABSTTL"])
+        self.output.command([b"RESTORE", saved.key, b"%d" % expiry_ms, payload, b"REPLACE", b"ABSTTL"])
 
     def _mark_as_kept(self, saved: SavedKey) -> None:
-        if saved.is_kept and self.receiver.version == 0 and not self.receiver.needs_whole_values:
+        if saved.is_kept and self.receiver.version == 0:
             self.output.command([b"BLESS", b"SET", saved.key, b"NO-EVICT"])
 
     def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
@@ -223,7 +218,7 @@ class SlotForm(Form):
     def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
         version = self._version_for(value)
         code = self._admit(saved.key, value, version)
-        if self.receiver.needs_whole_values or not large.has_pieces:
+        if not large.has_pieces:
             return self._restore_in_steps(saved, code, version, large)
         return self._write_pieces(saved, version, large)
 

@@ -62,7 +62,7 @@ class SlotView(KeyspaceView):
     def _write_some(self, database: _NamedKeys) -> list[bytes]:
         """Write or queue the next keys.  Those on disk stay unread, and are returned."""
         form, table, unread = self._slot_form, database.keys.table, database.unread
-        joins_strings = not form.receiver.needs_whole_values and database.kept.size() == 0
+        joins_strings = database.kept.size() == 0
         has_expiries = table.expiring() > 0
         cold: list[bytes] = []
         pairs: list[bytes] = []

@@ -8,14 +8,17 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
+from miniredis import __version__
 from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.dispatch.older_peers import REFUSAL, TOO_OLD, UPGRADE
 from miniredis.engine_commands.debug_commands import add_subcommand
 from miniredis.replication.handshake import FOLLOWS_NODE, HAS_LAST_COPY, NO_SUCCESSOR, TAKES_ORIGIN
 from miniredis.replication.info import role_reply
 from miniredis.replication.logins import CAPABILITY
+from miniredis.replication.problems import OLD_REPLICA
 from miniredis.replication.replica import Replica
 from miniredis.replication.replication import UNBLOCKED, ServerReplication
 from miniredis.replication.synchronous.members import RELEASED
@@ -233,6 +236,10 @@ def psync(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
     if session.is_replica:
         return NO_REPLY
+    replica = replication.primary.introduce(session)
+    if replica.claim and not replica.takes_origin:
+        engine.problems.enter(OLD_REPLICA, replica.name(), TOO_OLD, UPGRADE)
+        raise ReplyError(b"NOMASTERLINK " + REFUSAL.encode())  # after other codes, a replica tries SYNC
     if len(argv) > 3 and argv[3].lower() == b"failover":
         engine.log("warning", f"Failover request received for replid {argv[1].decode('latin-1')}.")
         if not engine.role.is_replica:
@@ -245,11 +252,10 @@ def psync(ctx: Context, argv: list[bytes]) -> object:
             raise error(b"PSYNC FAILOVER refused: " + refusal.encode())
         engine.log("notice", f"MASTER MODE enabled (failover request from client {session.id})")
     takeover = replication.group.takeover if replication.group is not None else None
-    if takeover is not None and takeover.hold(replication.primary.introduce(session), parse_int(argv[2]) - 1):
+    if takeover is not None and takeover.hold(replica, parse_int(argv[2]) - 1):
         return Status(b"CONTINUE")
     _check_may_follow(ctx, replication, argv[1].lower())
     offset = parse_int(argv[2])
-    replica = replication.primary.introduce(session)
     engine.log("notice", f"Replica {replica.name()} asks for synchronization")
     replication.primary.synchronise(session, argv[1], offset - 1)
     return NO_REPLY
@@ -283,9 +289,11 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
                 replication.primary.acknowledge(replica, parse_int(value), synced)
             return NO_REPLY
         if option == b"fence" and engine_of(ctx).config.int("min-sync-replicas") > 0:
+            if b"ids" not in argv[at + 2 :]:
+                raise error(REFUSAL.encode())
             if b"trial" in argv[at + 2 :] and not replication.may_run(session, FULL_SYNC_REQUEST):
                 raise ReplyError(b"NOPERM A takeover needs the permission to run PSYNC.")
-            return _fence(replication, value, with_ids=argv[at + 2 : at + 3] == [b"ids"])
+            return _fence(replication, value)
         if argv[1:] == [b"capa", CAPABILITY]:
             facts = {"psync": int(replication.may_run(session, FULL_SYNC_REQUEST)), **replication.facts()}
             return Status(" ".join(["OK", *[f"{name}={fact}" for name, fact in facts.items()]]).encode())
@@ -298,17 +306,19 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
             if replication.group is not None:
                 return Status(RELEASED) if replication.group.admission.is_released(replica) else OK
         _introduce(ctx, replica, option, value)
+        if option == b"version" and len(argv) == 3 and replica.takes_origin:
+            return Status(b"OK miniredis_version:" + __version__.encode())  # so that a miniredis needs no INFO
     return OK
 
 
-def _fence(replication: ServerReplication, value: bytes, *, with_ids: bool) -> Status:
+def _fence(replication: ServerReplication, value: bytes) -> Status:
     """REPLCONF fence GROUP:TERM, see synchronous/peers.py."""
     found = re.fullmatch(rb"([0-9a-f]{6}):([0-9]{1,16})", value)
     if found is None:
         raise syntax_error()
     if replication.group is None:
         raise loading()
-    return Status(replication.group.testify(int(found[1], 16), int(found[2])).encode(with_ids=with_ids))
+    return Status(replication.group.testify(int(found[1], 16), int(found[2])).encode())
 
 
 def change_replication_id(ctx: Context, argv: list[bytes]) -> object:

@@ -21,6 +21,7 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_STREAM_WAITS
+from miniredis.dispatch.older_peers import TOO_OLD
 from miniredis.dispatch.problems import without_user_data
 from miniredis.formats.aof import encode_command
 from miniredis.replication.handshake import NO_SUCCESSOR, Handshake, introduce
@@ -125,8 +126,6 @@ class PrimaryConnection(ConnectionUser):
         self.failover_refused: Callable[[str], None] = lambda reason: None
         #: Restores the role that we had before REPLICAOF; None once another server has answered.
         self.undo_order: Callable[[], None] | None = None
-        #: Whether the stream comes from miniredis 0.1; see formats/first_release.py.
-        self.follows_first_release: bool = False
         #: Whether the stream comes from Redis 8.8 or later; see formats/newer_redis.py.
         self.follows_newer_redis: bool = False
         #: Whether clients may have changed the data of this replica.
@@ -291,7 +290,8 @@ class PrimaryConnection(ConnectionUser):
                 self.sync_failure = why, remedy
             else:
                 self.failure = why, remedy or ("" if self.is_up() else remedy_for_link(why, self.network))
-            self.log_attempt("warning", why)
+            if why != TOO_OLD:  # the standing problem logs that once, with its remedy
+                self.log_attempt("warning", why)
         self.drop()
         self._enter(LinkState.CONNECT)
 

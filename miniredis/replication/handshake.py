@@ -2,6 +2,7 @@
 
     PING                          +PONG, or an error that only asks for authentication
     AUTH, REPLCONF ...            sent together; one reply each, of which only an error to AUTH ends the handshake
+    INFO server, PING             only to a Valkey or a miniredis that has not told its version yet
     PSYNC id offset [FAILOVER]    +FULLRESYNC id offset | +CONTINUE [id [origin]] | an error
 
 If the primary does not support PSYNC, SYNC is sent instead.
@@ -14,6 +15,7 @@ from typing import Final
 
 from miniredis.config.config import Config
 from miniredis.dispatch.environment import Log
+from miniredis.dispatch.older_peers import TOO_OLD, names_older_release
 from miniredis.dispatch.problems import without_user_data
 from miniredis.formats.aof import encode_command
 
@@ -37,6 +39,8 @@ FOLLOWS_NODE: Final = b"node:"
 TAKES_ORIGIN: Final = b"origin"
 #: A replica under sentinels has only the keys of its files, which an empty primary must not replace at once.
 HAS_LAST_COPY: Final = b"last-copy"
+#: Stands for the PING after INFO, whose reply is the next line that begins with + or -.
+END_OF_INFO: Final = b"end of INFO"
 RETRY_ERRORS: Final = (b"-NOMASTERLINK", b"-LOADING", b"-MASTERDOWN", b"-BUSY")
 NEEDS_NAME: Final = (b"-NOAUTH", b"-NOPERM", b"-ERR operation not permitted")
 #: Ends each REPLCONF ACK of a replica with priority 0.  Other servers ignore it.
@@ -68,6 +72,7 @@ class Handshake:
         self.was_refused: bool = False
         #: Requests that were sent and not answered yet, in order.
         self._expected: list[bytes] = []
+        self._asks_release: bool = False
 
     def begin(self) -> bytes:
         """Start the handshake; return the first request."""
@@ -77,6 +82,11 @@ class Handshake:
     def take(self, line: bytes) -> Outcome:
         """Process one reply line, without its line end."""
         self.output = b""
+        if names_older_release(line):
+            self.problem = TOO_OLD
+            return Outcome.LATER
+        if self.is_reading_information() and not line.startswith((b"+", b"-")):
+            return Outcome.WAIT
         asked = self._expected.pop(0) if self._expected else b""
         text = without_user_data(line.decode("utf-8", "replace"))
         if asked == b"PING":
@@ -88,12 +98,18 @@ class Handshake:
             return self._take_answer(line, text)
         if asked == b"member":
             self.greeting = line[1:] if line.startswith(b"+") else b""
-        elif line.startswith(b"-"):
+        elif asked == b"version" and line == b"+OK":  # Redis refuses the option, and a miniredis adds its version
+            self._asks_release = True
+        elif line.startswith(b"-") and asked not in (b"INFO", END_OF_INFO):
             self.was_refused = self.was_refused or line.startswith(b"-NOPERM")
             self.log("notice", f"(Non critical) Master does not understand REPLCONF {asked.decode()}: {text}")
-        if not self._expected:
-            return self._ask()
-        return Outcome.WAIT
+        if self._expected:
+            return Outcome.WAIT
+        return self._ask_release() if self._asks_release else self._ask()
+
+    def is_reading_information(self) -> bool:
+        """Whether the next line may be a part of the reply to INFO."""
+        return self._expected == [END_OF_INFO]
 
     def _take_pong(self, line: bytes, text: str) -> Outcome:
         # A member that cannot take over, or has no primary, may still have data that a candidate needs.
@@ -116,6 +132,13 @@ class Handshake:
             requests.append((b"member", [b"REPLCONF", b"member", self.identity]))
         self._expected = [name for name, _ in requests]
         self.output = b"".join([encode_command(words) for _, words in requests])
+        return Outcome.WAIT
+
+    def _ask_release(self) -> Outcome:
+        """If INFO is refused, the handshake goes on: the primary may be a Valkey."""
+        self._asks_release = False
+        self._expected = [b"INFO", END_OF_INFO]
+        self.output = encode_command([b"INFO", b"server"]) + encode_command([b"PING"])
         return Outcome.WAIT
 
     def _ask(self) -> Outcome:

@@ -9,7 +9,6 @@ from miniredis.dispatch.forkless import POLL_S, forkless_snapshots
 from miniredis.dispatch.gates import GATE_BUSY, GATE_SNAPSHOT, GATE_STREAM_WAITS
 from miniredis.formats.aof import HAS_DATA_FIELD
 from miniredis.formats.errors import FormatError
-from miniredis.formats.first_release import is_first_release_sync
 from miniredis.formats.newer_redis import precedes_newer_redis
 from miniredis.replication.connection import LinkState, PrimaryConnection
 from miniredis.replication.handshake import FOLLOWS_NODE, HAS_LAST_COPY, Outcome, introduce
@@ -110,7 +109,8 @@ class PrimaryLink(PrimaryConnection):
             line = bytes(header[:place]).rstrip(b"\r")
             del header[: place + 1]
             if not line:
-                self.failure = None  # the primary has accepted us, and prepares a snapshot
+                if self.handshake is None or not self.handshake.is_reading_information():
+                    self.failure = None  # the primary has accepted us, and prepares a snapshot
                 continue
             if self.state == LinkState.TRANSFER:
                 self._begin_payload(line)
@@ -168,10 +168,6 @@ class PrimaryLink(PrimaryConnection):
         """Continue after +CONTINUE: the primary has our history and sends what we lack."""
         history = self.history
         self.asks_failover = False
-        if self.follows_first_release and replication_id and replication_id != history.id:
-            history.is_whole = False
-            self.retry("Another master continues the stream of miniredis 0.1: only a full sync shows its version.")
-            return
         # rare: a replica continues its stream
         self.engine.log("notice", "Successful partial resynchronization with master.")
         if replication_id and replication_id != history.id:
@@ -188,7 +184,6 @@ class PrimaryLink(PrimaryConnection):
         if self.guard is not None:
             self.guard.synchronised(is_full=is_full)
         session = self._new_session()
-        session.replays_first_release = self.follows_first_release
         session.replays_newer_redis = self.follows_newer_redis
         databases = self.engine.keyspace.databases
         session.context.db = databases[self.db_index if self.db_index < len(databases) else 0]
@@ -303,7 +298,6 @@ class PrimaryLink(PrimaryConnection):
         self.on_new_history()
         history = self.history
         aux = incoming.aux()
-        self.follows_first_release = is_first_release_sync(aux)
         self.follows_newer_redis = precedes_newer_redis(aux)
         target = self._target_id or aux.get(b"repl-id", b"")
         offset = self._target_offset if self._target_offset >= 0 else (parse_int64(aux.get(b"repl-offset", b"")) or 0)

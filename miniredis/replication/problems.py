@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.dispatch.older_peers import TOO_OLD, UPGRADE
 from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.replication.interfaces import Network, Storage
 
@@ -73,6 +74,7 @@ NO_DATA_REMEDY: Final = (
 SILENCE_REMEDY: Final = "See whether the primary hangs or has lost its own primary, and check the network."
 #: Words in the replies of a server that runs, and the remedy; the first that fits counts.
 REMEDIES: Final = (
+    ((TOO_OLD,), UPGRADE),
     (("without any password configured",), "Set masterauth to '', or give that server this password."),
     (
         LOGIN_ERRORS,

@@ -27,7 +27,6 @@ from miniredis.dispatch.own_commands import begin_replay, look_up_for
 from miniredis.dispatch.postponing.queues import PostponedRequest
 from miniredis.dispatch.problems import without_user_data
 from miniredis.dispatch.write_refusals import disk_refuses_writes
-from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.replication.problems import REPLICA_DIFFERS
 from miniredis.resp.encoder import command_size
@@ -264,8 +263,6 @@ class PrimaryStream:
         return command is not None and bool(command.flags & WRITE)
 
     def _run(self, argv: list[bytes]) -> None:
-        if self.session.replays_first_release:
-            argv = with_default_arguments(argv)
         dirty = self.engine.effects.dirty
         reply = self.engine.execute(self.session, argv)
         if isinstance(reply, ReplyError):
@@ -295,7 +292,7 @@ class PrimaryStream:
     def _check_block(self, block: list[list[bytes]]) -> None:
         """Set `failure` if it is known before the first change that a command of the transaction would stop it."""
         engine = self.engine
-        for argv in block if not self.session.replays_first_release else []:
+        for argv in block:
             if self._look_up(argv) is None and not self._may_fail(argv, is_explained=True):
                 self._run(argv)  # for the engine's error
                 return
@@ -322,7 +319,7 @@ class PrimaryStream:
         is_defect = reply.message == internal_error().message
         if not is_defect:  # the engine has counted that
             self.engine.stats.counters.unexpected_errors += 1
-        # Earlier releases sent a command that was refused halfway as it was, for the changes before its error.
+        # Redis sends a command that was refused halfway as it was, for the changes before its error.
         is_of_disk = isinstance(reply, UnreadableValue)
         if not self._may_fail(argv, is_explained=not is_of_disk) and (is_defect or not has_changed or is_of_disk):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"

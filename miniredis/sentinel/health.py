@@ -216,7 +216,7 @@ def _first_refusal(instance: Instance) -> str:
 
 
 def is_disabled(information: bytes) -> bool:
-    """Whether a sentinel with this INFO cannot vote, or gives no opinion.  Redis and older releases do not tell."""
+    """Whether a sentinel with this INFO cannot vote, or gives no opinion.  Redis and Valkey do not tell."""
     return _DISABLING.search(information) is not None
 
 

@@ -184,7 +184,7 @@ class SyncFacts:
     is_member: bool = False
     is_leading: bool = False
     is_witness: bool = True
-    #: The name of its group; empty if it has none, or is of release 0.8.
+    #: The name of its group; empty if it has none.
     group: bytes = b""
     members: frozenset[str] = frozenset()
     replication_id: bytes = b""
@@ -317,7 +317,7 @@ class Instance:
         self.was_online = False
         #: Whether it was known before the last failover, and whether it lacked stored writes then already.
         self.is_inherited = self.lacks_earlier_writes = False
-        #: Whether it has shown an origin, and has not been in step without one since, as after a rollback to 0.8.
+        #: Whether it has shown an origin, and has not been in step without one since, as with the files of a Redis.
         self.had_origin = False
         #: As `Information.offsets`: at its last INFO, and at the last one at which it was in step.
         self.offsets: dict[bytes, int] = {}

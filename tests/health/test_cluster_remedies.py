@@ -345,22 +345,6 @@ async def test_a_replica_that_the_others_have_forgotten(site, dies):
         await everywhere(site, f"CLUSTER FORGET {primary_id}")
 
 
-@pytest.mark.parametrize("has_keys", [False, True])
-async def test_a_search_counts_a_restarted_replica_of_an_earlier_release_if_it_has_keys(site, has_keys):
-    node, owner, replica = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
-    await node.repeat(CREATE_INDEX)
-    await owner.run("HSET a t word" if has_keys else "PING", "WAIT 1 0")
-    await replica.run("SAVE")
-    for each in (replica, owner):
-        each.kill()
-    await replica.boot()
-    # Release 0.8 has no record of its data, and does not know the question.
-    replica.service.replication.replication.history.has_data = False
-    del replica.engine.role.node_options[b"has-keys"]
-    await lists(node, "cluster_slots_unserved")
-    assert ("has keys in them" in str(await node.reply("FT.SEARCH i word"))) == has_keys
-
-
 async def test_a_search_after_a_start_waits_for_news_of_a_shard_that_has_another_primary(site):
     owner, _, away = await site.start_cluster(0, 1, cluster_require_full_coverage="no")
     await owner.repeat(CREATE_INDEX)

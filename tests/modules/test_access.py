@@ -221,14 +221,6 @@ def test_other_nodes_check_the_user_if_a_name_means_another_index_there() -> Non
     assert b"sec" in searching.nodes[1].call("FT._LIST")
 
 
-def test_a_node_that_does_not_know_the_rights_of_clients_is_asked_without(monkeypatch: pytest.MonkeyPatch) -> None:
-    searching, user = cluster_with_areas()
-    monkeypatch.setattr(
-        "miniredis.modules.search.ft.commands.shard_commands._split_rights", lambda argv: (None, argv[1:])
-    )
-    assert searching.ask(*b"FT.SEARCH pub * LIMIT 0 0".split(), client=user) == b"*1\r\n:8\r\n"
-
-
 @pytest.mark.parametrize("rights", ["1 3 FT._LIST", "2 9 * FT._LIST", "2 3 *"])
 def test_malformed_rights_of_a_client_are_refused(rights: str) -> None:
     assert call(serving()[1], f"_FT.SHARD KEYPATTERNS {rights}") == b"-ERR syntax error\r\n"

@@ -4,7 +4,7 @@ from itertools import accumulate, pairwise
 
 import pytest
 
-from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE
+from miniredis.dispatch.older_peers import REFUSAL, TOO_OLD
 from miniredis.replication.primary_link import COMMANDS_AT_ONCE
 from replication.fakes import OK, FakeServer, problems_of, stream_of
 from replication.fakes import world as world
@@ -82,6 +82,45 @@ def test_failed_handshake_keeps_the_data_and_is_repeated_after_a_second(world, p
     world.run(0.4)
     assert (len(primary.links), replica.info("master_current_sync_attempts")) == (2, "2")
     assert (replica.call("GET", "own"), replica.info("slave_priority")) == (b"$1\r\n1\r\n", "100")
+
+
+def information(*lines):
+    return sized("\r\n".join(["# Server", *lines, ""]).encode()) + b"\r\n"
+
+
+@pytest.mark.parametrize("version", ["0.1.0", "0.8.0"])
+def test_older_primary_is_refused_before_psync(world, primary, replica, version):
+    primary.answer({"INFO": information("redis_version:8.10.0", f"miniredis_version:{version}")})
+    world.run(6)
+    assert problems_of(replica) == ["primary_link"]
+    [problem] = replica.engine.problems.listed()
+    assert f"{problem.cause}  {problem.remedy}" == REFUSAL
+    assert replica.story().count(TOO_OLD) == 1
+    assert not any("SYNC" in command for link in primary.links for command in link.heard)
+    assert replica.call("GET", "own") == b"$1\r\n1\r\n"
+
+
+@pytest.mark.parametrize(
+    ("replies", "is_asked"),
+    [
+        ({"INFO": information("miniredis_version:0.9.0", "os:Linux")}, True),
+        ({"INFO": information("redis_version:7.2.4", "valkey_version:9.0.0")}, True),
+        ({"INFO": b"-NOPERM no\r\n"}, True),
+        ({"REPLCONF version": b"-ERR Unrecognized REPLCONF option: version\r\n"}, False),
+        ({"REPLCONF version": b"+OK miniredis_version:0.10.0\r\n"}, False),
+    ],
+    ids=["0.9", "valkey", "no right to INFO", "redis", "0.10"],
+)
+def test_other_primaries_are_followed(primary, replica, snapshot, replies, is_asked):
+    primary.answer(replies)
+    assert ("INFO server" in synchronise(primary, replica, snapshot).heard) == is_asked
+
+
+def test_primary_tells_its_version_only_to_a_miniredis(world):
+    client = world.add(7003).start().connect()
+    assert client.call(b"REPLCONF", b"version", b"9.2.0") == OK
+    client.call(b"REPLCONF", b"capa", b"origin")
+    assert client.call(b"REPLCONF", b"version", b"9.2.0").startswith(b"+OK miniredis_version:")
 
 
 @pytest.mark.parametrize("replies", [{"PING": b""}, {"PSYNC": FULL}], ids=["handshake", "snapshot"])
@@ -281,20 +320,3 @@ def test_writes_of_clients_excuse_no_unknown_command_and_nothing_after_a_full_sy
         replica.follow(primary)
         link = synchronise(primary, replica, snapshot)
         assert problems_of(replica) == []
-
-
-def test_restarted_replica_takes_commands_of_release_0_1_only_from_the_same_primary(world, primary, replica, snapshot):
-    field = b"\xfa%c%b\x011" % (len(FOLLOWS_FIRST_RELEASE), FOLLOWS_FIRST_RELEASE)
-    synchronise(primary, replica, snapshot[:9] + field + snapshot[9:-8] + bytes(8)).close()
-    data = replica.save()
-    replica.crash()
-    replica = world.add(7002, replicaof="10.0.0.1 7001")
-    replica.replication.prepare()
-    replica.load(data)
-    replica.replication.begin()
-    link = primary.asked()
-    link.write(f"+CONTINUE {ID}\r\n".encode() + stream_of("JSON.SET j $ true; MULTI; JSON.TOGGLE j; EXEC"))
-    assert replica.call("JSON.GET", "j") == b"$5\r\nfalse\r\n"
-    link.hang_up()
-    primary.asked().write(f"+CONTINUE {OTHER_ID}\r\n".encode())
-    assert primary.asked().heard[-1] == "PSYNC ? -1"

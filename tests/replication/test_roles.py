@@ -176,7 +176,7 @@ def test_a_full_sync_counts_as_a_change_of_watched_keys(primary, replica, change
 
 def test_a_member_keeps_its_id_if_the_group_begins_within_its_handshake(primary):
     client = primary.connect()
-    client.call(b"REPLCONF", b"capa", b"sync:000000:0:new")
+    client.call(b"REPLCONF", b"capa", b"origin", b"capa", b"sync:000000:0:new")
     assert client.call(b"REPLCONF", b"member", b"%b:%b:0" % (b"1" * 16, b"2" * 16)).startswith(b"-ERR Unrecognized")
     primary.call("CONFIG", "SET", "min-sync-replicas", "1")
     client.call(b"PSYNC", b"?", b"-1")

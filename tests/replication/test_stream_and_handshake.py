@@ -57,7 +57,7 @@ def test_a_handshake_requests_the_next_byte_of_a_known_history():
     talk.take(b"-NOAUTH Authentication required.")
     assert encode_command([b"AUTH", b"me", b"secret"]) in talk.output
     assert encode_command([b"REPLCONF", b"ip-address", b"1.2.3.4"]) in talk.output
-    for _ in range(5):
+    for _ in range(7):  # also INFO and PING
         talk.take(b"+OK")
     assert talk.output == encode_command([b"PSYNC", ID, b"42", b"FAILOVER"])
 
@@ -95,7 +95,7 @@ def test_a_refused_psync_failover_is_not_followed_by_sync():
     talk, _ = handshake()
     talk.asks_failover = True
     talk.take(b"+PONG")
-    for _ in range(3):
+    while b"PSYNC" not in talk.output:
         talk.take(b"+OK")
     assert talk.take(b"-ERR PSYNC FAILOVER replid must match my replid.") == Outcome.LATER
 

@@ -1049,7 +1049,7 @@ async def test_a_replica_that_was_in_step_without_a_record_counts_with_such_file
     primary, replica = await start_pair(site)
     await site.start_sentinel(primary)
     history = replica.service.replication.replication.history
-    history.is_guessed = True  # as after a rollback to release 0.8, it shows no origin and saves no record
+    history.is_guessed = True  # as with the files of a Redis, it shows no origin and saves no record
     await site.sleep(11)
     await primary.run("SET k v", "WAIT 1 0")
     await replica.run("SAVE")
@@ -2158,7 +2158,7 @@ async def test_the_first_write_after_a_failover_is_known_as_soon_as_it_is_confir
 @pytest.mark.parametrize("has_written", [True, False], ids=["written", "idle"])
 @pytest.mark.parametrize("story", ["restart", "expired backlog"])
 async def test_a_planned_failover_to_a_redis_does_not_pass_uncounted_writes(site, story, has_written):
-    with patch("miniredis.cluster.protocol.sending.READS_POSITIONS", 0):  # as Redis and release 0.8
+    with patch("miniredis.cluster.protocol.heartbeats.READS_POSITIONS", 0):  # as Redis
         _, _, primary, replica = await site.start_cluster(
             0, 0, 1, **LOG, repl_ping_replica_period=1000, repl_timeout=2000
         )
@@ -2177,7 +2177,7 @@ async def test_a_planned_failover_to_a_redis_does_not_pass_uncounted_writes(site
 @pytest.mark.medium
 @pytest.mark.parametrize("sibling", ["dead", "restarted"])
 async def test_a_replica_that_has_missed_a_failover_to_a_redis_does_not_stand(site, sibling):
-    with patch("miniredis.cluster.protocol.sending.READS_POSITIONS", 0):  # as Redis and release 0.8
+    with patch("miniredis.cluster.protocol.heartbeats.READS_POSITIONS", 0):  # as Redis
         _, _, old, new, stale = await site.start_cluster(0, 0, 2, **LOG, cluster_replica_validity_factor=30)
         await old.run("SET a v", "WAIT 2 0")
         await cut_off(stale)

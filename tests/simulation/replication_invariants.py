@@ -81,7 +81,7 @@ def _of_role(engine, replication, link, problems) -> dict:
     policy = EXPIRE_HIDE if is_replica or is_failing_over else EXPIRE_DELETE
     is_cut_off = is_replica and not link.stream and not replication._own_primary
     is_stale = engine.storage.is_torn or (is_cut_off and not engine.config.flag("replica-serve-stale-data"))
-    of_replica = link.follows_first_release or replication.local_writes.exist or replication.local_writes._expiring
+    of_replica = replication.local_writes.exist or replication.local_writes._expiring
     differs = engine.memory_limit.has_evicted_as_replica or problems.get("replica_differs", {}).keys() - {"evictions"}
     return {
         "expires keys as in another role": engine.keyspace._expire_policy != policy,

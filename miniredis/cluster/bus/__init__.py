@@ -1,8 +1,7 @@
 """The cluster bus: connections between nodes, and the encodings of their messages.
 
 The bus understands two protocols.  A link begins with the binary protocol of Redis and Valkey.  If both ends are
-miniredis, they change to a text protocol, whose frames are shorter.  A release that knows only the text protocol
-refuses the first frame, and the next link to it begins with text.
+miniredis, they change to a text protocol, whose frames are shorter.
 
 A binary frame begins with `RCmb`, its length, version 1 and its type.  Names, addresses for clients, availability zones
 and forgotten nodes are sent as extensions; messages of modules are skipped.  Frames that are too long for their type,

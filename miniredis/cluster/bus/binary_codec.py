@@ -77,8 +77,7 @@ IS_PAUSED: Final = 1
 IS_FORCED: Final = 2
 HAS_EXTENSIONS: Final = 4
 
-#: Says that the sender also reads lines; stored in bytes that Redis and Valkey leave unused.  An older miniredis reads
-#: only lines: the line feed makes it reject the frame at once instead of waiting for the end of a line.
+#: Says that the sender also reads lines; stored in bytes that Redis and Valkey leave unused.
 READS_LINES: Final = b"\nM1"
 #: The same mark from a sender with the flag READS_POSITIONS, for which the flags of Redis and Valkey have no room.
 READS_ALL_LINES: Final = READS_LINES + b"P"

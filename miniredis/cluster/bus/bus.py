@@ -29,9 +29,10 @@ from miniredis.cluster.bus.binary_codec import (
 from miniredis.cluster.bus.codec import BadFrame, Decoder, encode, holds_all, sender_of
 from miniredis.cluster.bus.protection import NOT_LOOPBACK, REMEDY, is_loopback
 from miniredis.cluster.bus.seal import HELLO, NONCE_BYTES, NotAuthentic, Seal
-from miniredis.cluster.protocol.messages import MAX_PUBLISHED, Message, Position, Publish
-from miniredis.cluster.protocol.node import ClusterNode, Link
+from miniredis.cluster.protocol.messages import MAX_PUBLISHED, Message, Ping, Position, Publish
+from miniredis.cluster.protocol.node import READS_POSITIONS, ClusterNode, Link
 from miniredis.cluster.protocol.participant import Participant
+from miniredis.dispatch.older_peers import TOO_OLD, UPGRADE
 from miniredis.dispatch.problems import ProblemKind, Problems
 from miniredis.private_names import unsent_bytes
 from miniredis.server.endpoint import close_ports
@@ -54,6 +55,10 @@ LINK_OVERFLOW: Final = ProblemKind(
     expiry_ms=60_000,
     directives=("cluster-link-sendbuf-limit",),
 )
+
+
+class OlderPeer(Exception):
+    """The sender of a frame is a miniredis that is too old; see dispatch/older_peers.py."""
 
 
 class FrameReceiver(LineReceiver):
@@ -120,9 +125,8 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
     """One connection of the bus, incoming or outgoing.
 
     The node that connects begins in binary, like Redis, with a mark that it also reads lines.  If both nodes read
-    lines, they continue in lines, which are shorter; a ping that lines cannot express is still sent in binary.  An
-    older miniredis, which reads only lines, rejects the first frame; the next link to it begins with a line
-    (`ClusterNode.reads_lines_only`).  With a secret, all frames are lines.
+    lines, they continue in lines, which are shorter; a ping that lines cannot express is still sent in binary.  With
+    a secret, all frames are lines.
     """
 
     def __init__(self, bus: Bus, link: BusLink) -> None:
@@ -133,8 +137,7 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         self.seal: Seal | None = None
         self.decoder = Decoder()
         self.dialect = UNKNOWN
-        self.writes_lines = link.node is not None and link.node.reads_lines_only
-        self.reads_binary = not self.writes_lines
+        self.writes_lines = False
         self.has_received = False
         #: Why we have refused a frame and closed the connection.
         self._refusal = ""
@@ -155,7 +158,7 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         if link.node is not None:
             link.node.has_accepted = True
         if self.bus.secret:
-            self.writes_lines, self.reads_binary = True, False
+            self.writes_lines = True
             self.seal = Seal(self.bus.secret, token_bytes(NONCE_BYTES), link.node is not None)
             self.sendLine(self.seal.hello())  # type: ignore[no-untyped-call]
         else:
@@ -164,14 +167,17 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
     def dataReceived(self, data: bytes) -> None:
         try:
             super().dataReceived(data)  # type: ignore[no-untyped-call]
+        except OlderPeer:
+            self._refuse(TOO_OLD, UPGRADE)
         except (BadFrame, NotAuthentic) as problem:
-            self.bus.refused += 1
-            peer = self.link.peer_ip.decode()
-            self._refusal = f"A frame from {peer} was refused: {problem}"
-            if isinstance(problem, NotAuthentic):
-                self._refusal += " (cluster-secret)"
-            self.bus.problems.enter(PEER_REFUSED, peer, self._refusal)
-            self.drop()
+            hint = " (cluster-secret)" if isinstance(problem, NotAuthentic) else ""
+            self._refuse(f"A frame from {self.link.peer_ip.decode()} was refused: {problem}{hint}")
+
+    def _refuse(self, cause: str, remedy: str = "") -> None:
+        self.bus.refused += 1
+        self._refusal = cause
+        self.bus.problems.enter(PEER_REFUSED, self.link.peer_ip.decode(), cause, remedy)
+        self.drop()
 
     def frame_received(self, frame: bytes, is_binary: bool) -> None:
         message = self._read_binary(frame) if is_binary else self._read_line(frame)
@@ -190,11 +196,8 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
             raise NotAuthentic("only the other node has a secret")
         message = self.decoder.decode(line, self.bus.knows(sender_of(line)))
         if not self.has_received:
-            # A node that answers a binary frame with a line reads both formats; one that begins with a line may be
-            # older.
-            self.reads_binary = self.reads_binary and self.link.node is not None
             self.dialect = OURS
-        self._note_frame(writes_lines=True)
+        self._note_frame(message, reads_lines=True)
         self._received += len(line) + 1
         return message
 
@@ -202,19 +205,21 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
         if self.seal is not None:
             raise NotAuthentic("nodes of Redis and Valkey have no cluster-secret")
         message, self.dialect = decode(frame, self.bus.wall_ms(), self.bus.uses_tls)
-        self._note_frame(writes_lines=self.writes_lines or self.dialect.reads_lines)
+        self._note_frame(message, reads_lines=self.dialect.reads_lines)
         self._received += len(frame)
         if message is not None and message.header is not None:
             self.keeps_published = self.bus.knows(message.header.node_id)
         return message
 
-    def _note_frame(self, writes_lines: bool) -> None:
+    def _note_frame(self, message: Message | None, reads_lines: bool) -> None:
+        """Only a miniredis reads lines, and each link begins with a ping."""
+        if reads_lines and isinstance(message, Ping) and not message.header.flags & READS_POSITIONS:
+            raise OlderPeer
         self.has_received = True
-        self.writes_lines = writes_lines
+        self.writes_lines |= reads_lines
         node = self.link.node
         if node is not None:
             node.link_failure = ""
-            node.reads_lines_only = node.reads_lines_only and writes_lines
 
     def drop(self) -> None:
         """Close the connection at once, and ignore the data that it has already received."""
@@ -224,7 +229,7 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
     def write(self, message: Message) -> int:
         """Send a message; return its size in bytes."""
         # Only a node that reads lines gets a position, also on a new link that it has not answered yet.
-        if not (self.writes_lines or isinstance(message, Position)) or (self.reads_binary and not holds_all(message)):
+        if not (self.writes_lines or isinstance(message, Position)) or (self.seal is None and not holds_all(message)):
             data = self.bus.frame_of(message, self.dialect, self.writes_lines or not self.has_received)
         elif self.seal is None:
             data = b"\n".join([*self.bus.lines_of(message), b""])
@@ -253,10 +258,6 @@ class BusProtocol(OutgoingProtocol, FrameReceiver):
     def connectionLost(self, reason: Failure = connectionDone) -> None:
         super().connectionLost()
         self._note_failure(reason)
-        node = self.link.node
-        if node is not None and not self.has_received and not self.link.is_closed and not self.bus.secret:
-            # The node may not have understood the first frame: begin the next link to it in the other format.
-            node.reads_lines_only = not node.reads_lines_only
         self.bus.protocols.pop(self, None)
         self.link.protocol = None
         self.bus.link_gone(self.link)

@@ -193,7 +193,7 @@ def syncslots(ctx: Context, argv: list[bytes]) -> object:
         _refuse_busy(cluster, slots)
         migrations.begin_export(node, slots, words[4])
         return OK
-    if words == [b"CAPA", b"STREAM"]:  # releases up to 0.5 refuse this, and get whole values
+    if words == [b"CAPA", b"STREAM"]:  # a source may ask whether we take values in pieces
         return OK
     if kind == b"FINISH" and count in (2, 4) and ctx.may_block:
         return migrations.finish(session, *words[1:])

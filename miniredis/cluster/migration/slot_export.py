@@ -18,6 +18,7 @@ from miniredis.cluster.ownership.inquiries import is_refused, keeps_no_record, r
 from miniredis.cluster.ownership.record import Kind, Transfer, parse_record
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import Ranges, mask_of
+from miniredis.dispatch.older_peers import REFUSAL, names_older_release
 from miniredis.resp.errors import ReplyError
 
 NO_LINKS: Final = b"this server cannot connect to others"
@@ -99,6 +100,9 @@ class Export(Migration):
         if self.is_over or self.target is None:
             return
         record, *replies = replies[-len(QUESTIONS) - 1 :]
+        if isinstance(replies[0], bytes) and names_older_release(replies[0]):
+            self.fail(REFUSAL.encode())
+            return
         self.kind, _ = kind_of(replies[0])
         if self.kind in (b"redis", b"valkey"):
             self.stream.receiver.version = format_of(replies)
@@ -123,17 +127,14 @@ class Export(Migration):
             self._task_named = asked.addCallbacks(self._will_fetch, self.broken)
             return
         words = [b"ESTABLISH", b"SOURCE", self.source_id, b"NAME", self.name, b"SLOTSRANGE", *bounds]
-        optional = self.new_libraries() if self.kind == b"valkey" else [[*SYNCSLOTS, b"CAPA", b"STREAM"]]
-        self.target.ask([*optional, [*SYNCSLOTS, *words]], ANSWER_S).addCallbacks(self._established, self.broken)
+        libraries = self.new_libraries() if self.kind == b"valkey" else []
+        self.target.ask([*libraries, [*SYNCSLOTS, *words]], ANSWER_S).addCallbacks(self._established, self.broken)
 
     def _established(self, replies: Replies) -> None:
         if not self.is_accepted(replies[-1:]):
             return
         assert self.target is not None
-        if self.kind == b"valkey":
-            self.warn_of_libraries(replies[:-1])
-        else:
-            self.stream.receiver.needs_whole_values = isinstance(replies[0], ReplyError)
+        self.warn_of_libraries(replies[:-1])
         self.sender = self._exports.sender_for(self, self.target)
         self.sender.begin()
 

@@ -34,10 +34,10 @@ A late replica or a restored backup then has an *old* record:
 10. *Only copies.*  A primary that yields a slot deletes the keys only if a migration has brought them to the owner.
     Otherwise it hides them and marks the slot as IMPORTING, so that MIGRATE can send them and no import replaces them.
 
-Redis, Valkey and miniredis up to 0.4 keep no record, so they cannot promise 2 to 5.  As a source they serve again after
-a timeout; we refuse their slots after a stall of our own, but cannot notice a delay in the network.  As a target they
-give no final answer; we withdraw an offer when they answer and still claim nothing a second later.  They believe any
-claim with a higher epoch, and we believe theirs.  If one of them becomes our shard's primary, the record is lost.
+Redis and Valkey keep no record, so they cannot promise 2 to 5.  As a source they serve again after a timeout; we refuse
+their slots after a stall of our own, but cannot notice a delay in the network.  As a target they give no final answer;
+we withdraw an offer when they answer and still claim nothing a second later.  They believe any claim with a higher
+epoch, and we believe theirs.  If one of them becomes our shard's primary, the record is lost.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ exchange their positions (positions.py).  A replica is *outdated* if another nod
 replication ID and a higher config epoch.  Less proves nothing: the ID also changes at a restart, the epoch when slots
 are imported, and the origin when a primary has lost its files.  An outdated replica stands only if most voters have
 heard from its primary that this replica has the last write.  So does one that has never synced with a primary of a
-higher epoch: that may be a Redis or a release 0.8, which tell no position.  With a validity factor of 0 they stand
+higher epoch: that may be a Redis or a Valkey, which tell no position.  With a validity factor of 0 they stand
 anyway, an outdated one after its siblings; but not one that has only its files, if these lack a known write.
 """
 
@@ -258,7 +258,7 @@ class Election:
 
     def _leaves_it_to_siblings(self, now_ms: int, timeout_ms: int) -> bool:
         """Whether a sibling has not yet had the time to notice the failure and to win.  Only a position can tell that
-        one is behind us, since the files of other releases may lack an offset.
+        one is behind us, since the files of other servers may lack an offset.
         """
         history, offset = self.view.world.data_source().history, self.view.world.offset()
 
@@ -276,7 +276,7 @@ class Election:
         ahead = [each for each in rivals if each.offset > self.view.world.offset()]
         if self._is_outdated(self.view.myself):
             return len(rivals) + 1 + len(ahead)
-        # Redis and release 0.8 also wait for outdated siblings, so we must count those if another one goes first.
+        # Redis and Valkey also wait for outdated siblings, so we must count those if another one goes first.
         return 0 if all(map(self._is_outdated, ahead)) else len(ahead)
 
     def _may_lack_writes(self, primary: ClusterNode) -> bool:

@@ -151,7 +151,7 @@ class Heartbeats(Sender):
         sender.offset = header.offset
         sender.announced_epoch, sender.announced_slots = header.config_epoch, header.slots
         sender.reads_positions = header.flags & READS_POSITIONS != 0
-        sender.position = sender.position if sender.reads_positions else None  # it now runs another release
+        sender.position = sender.position if sender.reads_positions else None  # a Redis may have taken its place
         sender.is_unsaved = header.flags & CANNOT_VOTE != 0
         # A node opens links only to those that it knows.
         sender.knows_us = link.node is None or (sender.knows_us and not header.flags & TO_STRANGER)

@@ -25,7 +25,7 @@ NOFAILOVER: Final = 512
 CANNOT_VOTE: Final = 1 << 15
 #: Likewise: the sender does not know the receiver.
 TO_STRANGER: Final = 1 << 14
-#: The sender reads the message `Position`, which release 0.8 would refuse.
+#: The sender reads the message `Position`, which Redis and Valkey do not know.
 READS_POSITIONS: Final = 1 << 13
 OWN_FLAGS: Final = CANNOT_VOTE | TO_STRANGER | READS_POSITIONS
 
@@ -76,7 +76,6 @@ class ClusterNode:
         "pong_ms",
         "port",
         "primary",
-        "reads_lines_only",
         "repeated",
         "replicas",
         "shard_id",
@@ -136,8 +135,6 @@ class ClusterNode:
         #: False from a reply that shows that it does not know this node, as after CLUSTER FORGET, until it connects.
         self.knows_us = True
         self.inbound: Link | None = None  # the link that it opened
-        #: It rejected a binary frame: our links to it begin with lines.
-        self.reads_lines_only = False
 
     def client_ip(self, by_ipv6: bool) -> bytes:
         """The address for a client that is connected by IPv4 or IPv6."""

@@ -28,8 +28,8 @@ CONNECT_S: Final = 2.0
 MAX_WAIT_S: Final = 3600.0
 #: How often a link with open requests checks that its node is alive.
 WATCH_S: Final = 0.25
-#: A node that did not know a command is asked again after this time, or once its connection ends: it may be upgraded.
-OLD_FOR_MS: Final = 10_000
+#: A node that did not know a command is asked again after this time, or once its connection ends: it may be replaced.
+UNKNOWN_FOR_MS: Final = 10_000
 
 #: Host, port and the commands that log in.
 Access = tuple[bytes, int, list[list[bytes]]]
@@ -272,13 +272,13 @@ class SharedLinks:
     def is_open(self, node: ClusterNode) -> bool:
         return node in self._links and self._links[node].is_open()
 
-    def is_old(self, node: ClusterNode, command: bytes) -> bool:
+    def lacks(self, node: ClusterNode, command: bytes) -> bool:
         """Whether the node was lately found not to know orders with this command."""
         link = self._links.get(node)
         return link is not None and link.lacks(command, self._world.now_ms())
 
-    def note_old(self, node: ClusterNode, command: bytes) -> None:
-        self.to(node).unknown[command] = self._world.now_ms() + OLD_FOR_MS
+    def note_unknown(self, node: ClusterNode, command: bytes) -> None:
+        self.to(node).unknown[command] = self._world.now_ms() + UNKNOWN_FOR_MS
 
     def stop(self) -> None:
         """The server stops, but still answers the requests that it has received."""

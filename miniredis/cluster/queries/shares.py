@@ -39,7 +39,7 @@ COLLECT: Final = b"COLLECT"
 HAS_KEYS_OPTION: Final = b"has-keys"
 #: The note of a replica that is followed by its offset in the replication stream.
 OFFSET: Final = b"offset"
-#: In place of the wanted slots: all keys that the node does not hide, which is how releases up to 0.6 answer.
+#: In place of the wanted slots: all keys that the node does not hide.
 WHATEVER_IS_THERE: Final = b"*"
 
 

@@ -46,7 +46,7 @@ def ask_shards(
     """The reply that `join` makes of the rows of all shards.
 
     `alone` answers for this node.  That is all that a transaction or a script gets, which cannot wait, and a cluster
-    with nodes of other servers or earlier releases.
+    with nodes of Redis or Valkey.
     """
     cluster = engine_of(ctx).parts.get(Cluster)
     if not any(node.slots for node in cluster.view.primaries()):  # for instance, it was removed from its cluster

@@ -7,7 +7,7 @@ The state file has lines like those of redis.conf, and is written only at a chan
     name 10.0.0.2:6379                    its last address
     promised 402653184                    it acknowledges to no primary of an earlier term
     members v2,402653184,2,1,1,...        the roster, see members.py
-    roster 402653184,2,1,+10.0.0.1:6379   the same by addresses, for a miniredis without IDs
+    roster 402653184,2,1,+10.0.0.1:6379   the roster by addresses; only read, in a file without `members`
     former 10.0.0.3:6379                  addresses that members had; one may come back without its data
     forgotten 41d07be3a6559f2c            members that an operator has declared gone for good
     dropped ID@10.0.0.3:6379              voters that were removed after a timeout, and that the group still lacks
@@ -232,7 +232,6 @@ class Ledger:
             (b"name", self.address),
             (b"promised", b"%d" % self.promised),
             (b"members", self.roster.encode() if self.roster else b""),
-            (b"roster", self.roster.encode_by_address() if self.roster else b""),
             (b"former", b",".join(self.former)),
             (b"forgotten", b",".join(sorted(self.forgotten))),
             (b"dropped", encode_members(self.dropped)),

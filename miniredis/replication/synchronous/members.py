@@ -1,7 +1,7 @@
 """The members of a group, their quorums, and the single steps in which they change; group.py has the argument.
 
 A member is known by the ID in its state file; its address only says where to look for it.  A server that has no ID
-(Redis, Valkey, an earlier miniredis) has its address in place of one.
+(Redis, Valkey) has its address in place of one.
 """
 
 from __future__ import annotations
@@ -135,18 +135,12 @@ class Roster:
         ]
         return b"v2,%d,%d,%d,%d,%s,%s" % (*self.version, self.needed, self.tolerated, self.author, b",".join(words))
 
-    def encode_by_address(self) -> bytes:
-        """TERM,COUNT,TOLERATED and the addresses: the form that a miniredis without IDs reads."""
-        voting = self.addresses_of(self.voters)
-        words = [b"+" + each if each in voting else each for each in sorted(set(self.addresses.values()))]
-        return b"%d,%d,%d,%s" % (*self.version, self.tolerated, b",".join(words))
-
     def addresses_of(self, members: Set[bytes]) -> list[bytes]:
         return sorted(self.addresses[member] for member in members)
 
 
 def parse_roster(text: bytes) -> Roster | None:
-    """Read either form."""
+    """Read the form of `Roster.encode`, or TERM,COUNT,TOLERATED and the addresses, as a state file may have it."""
     if found := _WITH_IDS.match(text):
         term, count, needed, tolerated, author, names = found.groups()
     elif found := _BY_ADDRESS.match(text):

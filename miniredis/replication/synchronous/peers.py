@@ -3,9 +3,7 @@
     REPLCONF fence GROUP:TERM ids yes [trial yes]
     +PROMISED POSITION END LEADS ROSTER ID HELD INTACT ATTACHED MISSED DROPPED
 
-Term 0 only asks.  A trial (health.py) also checks the rights that the later steps of a takeover need.  The reply of a
-miniredis that makes no trials ends with INTACT.
-A miniredis without IDs neither sends nor reads `ids yes`, and its reply ends with the roster.
+Term 0 only asks.  A trial (health.py) also checks the rights that the later steps of a takeover need.
 A server that does not know this option (Redis, Valkey, or miniredis without min-sync-replicas) is asked with INFO, and
 fenced by making it our replica: we do not let it synchronise before we are the primary.  A trial avoids errors
 there, since the server counts them: it asks a member without an ID for INFO first, and only queues REPLICAOF.
@@ -19,6 +17,7 @@ from enum import Enum
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.older_peers import REFUSAL
 from miniredis.remote.protocol import ClientProtocol, Request
 from miniredis.replication.interfaces import ConnectionUser, Network
 from miniredis.replication.synchronous.members import (
@@ -41,6 +40,7 @@ UNKNOWN_OPTION: Final = b"ERR Unrecognized REPLCONF option"
 WRONG_PORT: Final = (b"ERR Invalid master", b"ERR Invalid primary", b"ERR value")
 #: A cluster node queues REPLICAOF, but does not run it.
 IN_CLUSTER: Final = b"\ncluster_enabled:1"
+TESTIMONY_WORDS: Final = 11
 LONGEST_REPLY: Final = 1 << 20
 CONNECT_TIMEOUT_S: Final = 2.0
 OTHER_GROUP: Final = b"This server belongs to another group."
@@ -56,6 +56,7 @@ class Standing(Enum):
     LOGIN_REFUSED = "login-refused", "refuses our masteruser and masterauth"
     TLS_FAILED = "tls-failed", "TLS fails: its certificate must name this host, which its replica-announce-ip sets"
     UNFENCEABLE = "not-fenceable", "has no min-sync-replicas, and refuses REPLICAOF"
+    TOO_OLD = "too-old", REFUSAL.removesuffix(".")
     DETACHED = "no-primary", "runs, but neither serves nor follows a primary: see its INFO replication"
     BUSY = "busy", "loading, busy, or unable to save its state"
     REPLACED = "replaced", "a server without this member's state answers there"
@@ -92,10 +93,8 @@ class Testimony:
     missed: frozenset[bytes] | None = None
     dropped: Mapping[bytes, bytes] = field(default_factory=dict)
 
-    def encode(self, *, with_ids: bool) -> bytes:
+    def encode(self) -> bytes:
         head = b"%d %s %d %d" % (self.promised, _word(self.position), self.end, self.is_leading)
-        if not with_ids:
-            return b"%s %s" % (head, self.roster.encode_by_address() if self.roster else b"-")
         roster = self.roster.encode() if self.roster else b"-"
         missed = b"?" if self.missed is None else b",".join(sorted(self.missed)) or b"-"
         health = b"%d %s %s" % (bool(self.is_attached), missed, encode_members(self.dropped) or b"-")
@@ -108,20 +107,24 @@ def _word(position: Position | None) -> bytes:
 
 def parse_testimony(text: bytes) -> Testimony | None:
     words = text.split(b" ")
-    if len(words) < 5:
+    if len(words) < TESTIMONY_WORDS or not is_id(words[5]):
         return None
     promised, position, end = parse_int64(words[0]), parse_position(words[1]), parse_int64(words[2])
     if promised is None or end is None:
         return None
-    found = Testimony(promised, position, end, words[3] == b"1", parse_roster(words[4]), held=position)
-    if len(words) == 5:
-        return found
-    if len(words) < 8 or not is_id(words[5]):
-        return None
-    if len(words) >= 11:
-        missed = None if words[9] == b"?" else frozenset(words[9].split(b",")) - {b"-"}
-        found = replace(found, is_attached=words[8] == b"1", missed=missed, dropped=parse_members(words[10]))
-    return replace(found, member_id=words[5], held=parse_position(words[6]), is_intact=words[7] == b"1")
+    return Testimony(
+        promised,
+        position,
+        end,
+        is_leading=words[3] == b"1",
+        roster=parse_roster(words[4]),
+        member_id=words[5],
+        held=parse_position(words[6]),
+        is_intact=words[7] == b"1",
+        is_attached=words[8] == b"1",
+        missed=None if words[9] == b"?" else frozenset(words[9].split(b",")) - {b"-"},
+        dropped=parse_members(words[10]),
+    )
 
 
 class Peer(ClientProtocol[Request], ConnectionUser):
@@ -198,6 +201,8 @@ class Peer(ClientProtocol[Request], ConnectionUser):
             self.is_foreign = True
             self._send([b"INFO"], self._try_repointing if self._is_trial else self._take_information)
         elif isinstance(reply, Status):
+            if reply.text[:1].isdigit() and len(reply.text.split()) < TESTIMONY_WORDS:
+                self.standing = Standing.TOO_OLD
             self._finish(parse_testimony(reply.text))
         else:
             self._refused(reply)

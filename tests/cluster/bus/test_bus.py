@@ -15,15 +15,16 @@ from miniredis.app.assembly import build_engine
 from miniredis.app.checklist import Checklist
 from miniredis.cluster.bus import binary_codec
 from miniredis.cluster.bus.binary_codec import UNKNOWN, Dialect
-from miniredis.cluster.bus.bus import BusLink, BusProtocol
-from miniredis.cluster.bus.codec import BadFrame, encode
+from miniredis.cluster.bus.codec import encode
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.protocol.messages import Gossip, Header, Message, Ping, PingKind, Publish
+from miniredis.cluster.protocol.node import PRIMARY
 from miniredis.cluster.service import ClusterFailed, ClusterService
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.older_peers import TOO_OLD, UPGRADE
 
 from cluster.frames import Frames
 from cluster.wires import Wires
@@ -175,39 +176,19 @@ def test_frames_behind_the_one_that_closes_a_link_are_ignored(wires: Wires, tmp_
     assert len(closed) == 1
 
 
-def lines_only(server: Server, wires: Wires) -> None:
-    """Make it behave like the first release of miniredis: anything but a line ends the link."""
-
-    class Older(BusProtocol):
-        def _read_binary(self, frame: bytes) -> Message | None:
-            raise BadFrame("another version of the bus")
-
-        def write(self, message: Message) -> int:
-            self.writes_lines = True
-            return super().write(message)
-
-    class Answering(Factory):
-        noisy = False
-
-        def buildProtocol(self, addr: Any) -> Any:
-            return Older(server.edge.bus, BusLink(server.edge.bus, None, 0))
-
-    wires.listeners[server.port + 10000] = Answering()
-    server.edge.bus.connect = lambda node, timeout_s: None  # type: ignore[method-assign]
-
-
-def test_a_node_that_reads_only_lines_can_be_met(wires: Wires, tmp_path: Path) -> None:
-    newer, older = (Server(wires, port, tmp_path).start() for port in (7001, 7002))
-    lines_only(older, wires)
-    newer.call("CLUSTER", "MEET", "127.0.0.1", "7002")
-    wires.run(1)
-    met = newer.cluster.view.nodes[older.cluster.view.myself.id]
-    assert met.reads_lines_only
-    assert met.link is not None
-    assert met.link.is_up
-    # MEET was sent again, as a line, after the binary one had been refused.
-    assert any(node.ip == b"127.0.0.1" for node in older.cluster.view.peers())
-    assert older.edge.bus.refused == 1
+@pytest.mark.parametrize("is_binary", [False, True])
+def test_an_older_miniredis_is_refused_and_logged_once(wires: Wires, tmp_path: Path, is_binary: bool) -> None:
+    server, other = (Server(wires, port, tmp_path).start() for port in (7001, 7002))
+    meet = Ping(replace(other.cluster.participant.header(), flags=PRIMARY), PingKind.MEET, [])
+    frame = binary_codec.encode(meet, UNKNOWN, 0, False, tells_lines=True) if is_binary else encode(meet)[0] + b"\n"
+    for _ in range(3):
+        older = Stranger()
+        wires.connectTCP("127.0.0.1", 17001, older)
+        wires.flow()
+        older.say(wires, frame)
+        assert older.received == b""
+    assert (len(server.cluster.view.nodes), server.edge.bus.refused) == (1, 3)
+    assert sum(TOO_OLD in line and UPGRADE in line for line in server.logged) == 1
 
 
 def test_a_stop_closes_the_links_in_the_order_of_their_arrival(wires: Wires, tmp_path: Path) -> None:

@@ -106,7 +106,10 @@ class Relay(Protocol):
 
 
 class Proxy:
-    """`kind`: the server for which each one takes the other: miniredis, old release, valkey or redis."""
+    """`kind`: the server for which each one takes the other: miniredis, valkey or redis.
+
+    With the kind "no record", each is a miniredis that does not let the other read its slot record.
+    """
 
     def __init__(self, servers: dict[int, MemoryServer], kind: str = "miniredis") -> None:
         self.servers, self.kind, self.wires = list(servers.values()), kind, Wires()
@@ -128,8 +131,8 @@ class Proxy:
             if re.search(pattern, text) and isinstance(reply := self._actions.pop(pattern)(relay), bytes):
                 return reply
         if self.kind != "miniredis" and b"slot-record" in argv:
-            return b"-ERR Unrecognized REPLCONF option\r\n"
-        return b"-ERR syntax error\r\n" if self.kind == "old release" and b"CAPA" in argv else None
+            return b"-NOPERM no\r\n" if self.kind == "no record" else b"-ERR Unrecognized REPLCONF option\r\n"
+        return None
 
     def catch(self, pattern: bytes) -> Relay:
         """Run until a command has this pattern, and stop its connection before it."""

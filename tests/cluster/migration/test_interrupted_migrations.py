@@ -4,6 +4,7 @@ import pytest
 
 from miniredis.cluster.migration import slot_stream
 from miniredis.cluster.migration.node_login import ANSWER_S
+from miniredis.dispatch.older_peers import REFUSAL
 
 from cluster.migration.proxy import OK, SLOTS, Pair, Relay, call, listed, outcome, send
 
@@ -62,7 +63,6 @@ def test_a_migration_can_be_cancelled_before_it_has_a_connection(pair):
     ("kind", "command"),
     [
         *[("miniredis", each) for each in (b"slot-record", b"ESTABLISH", b"MSET")],
-        ("old release", b"RESTORE"),
         *[("valkey", each) for each in (b"ESTABLISH", b"SNAPSHOT-EOF", b"PAUSED")],
         ("redis", b"IMPORT"),
     ],
@@ -83,7 +83,15 @@ def test_a_bad_reply_ends_a_migration_with_its_reason(kind, command):
     assert not pair.count(b"FINISH|FAILOVER-GRANTED")
 
 
-@pytest.mark.parametrize("kind", ["miniredis", "old release", "valkey"])
+def test_an_older_target_gets_no_slots(pair):
+    pair.before(b"^INFO", lambda _: b"$25\r\nminiredis_version:0.5.0\r\n\r\n")
+    assert pair.order() == OK
+    assert pair.ends(pair.source) == f"failed {REFUSAL}"
+    assert not pair.count(b"ESTABLISH")
+    pair.assert_only_with(pair.source)
+
+
+@pytest.mark.parametrize("kind", ["miniredis", "no record", "valkey"])
 def test_slots_that_the_bus_has_given_to_another_node_are_not_offered(kind):
     pair = Pair(kind)
     pair.before(rb"\{[ab]\}", lambda _: assign(pair, pair.target))
@@ -220,7 +228,7 @@ def test_the_operator_can_name_the_owner_of_offered_slots(pair, step, state):
 # -- targets without a slot record
 
 
-@pytest.mark.parametrize(("kind", "last_command"), [("valkey", b"FAILOVER-GRANTED"), ("old release", b"FINISH")])
+@pytest.mark.parametrize(("kind", "last_command"), [("valkey", b"FAILOVER-GRANTED"), ("no record", b"FINISH")])
 @pytest.mark.parametrize("fault", ["reset", "stall"])
 def test_a_target_without_a_record_has_declined_if_it_claims_nothing_for_a_second(kind, last_command, fault):
     pair = Pair(kind)
@@ -240,8 +248,8 @@ def test_a_target_without_a_record_has_declined_if_it_claims_nothing_for_a_secon
     pair.assert_only_with(pair.source)
 
 
-def test_the_claim_of_an_old_release_replaces_its_lost_reply():
-    pair = Pair("old release")
+def test_the_claim_of_a_target_without_a_record_replaces_its_lost_reply():
+    pair = Pair("no record")
     pair.stop_at("taken").reset()
     assert pair.ends(pair.source) == "success"
     pair.assert_only_with(pair.target)

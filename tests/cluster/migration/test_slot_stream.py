@@ -15,7 +15,6 @@ from miniredis.cluster.migration.slot_stream import MAX_CREDIT_BYTES
 from miniredis.data_folder.disk import Disk
 from miniredis.dispatch.gates import GATE_DISK
 from miniredis.persistence.aof_log import AofLog
-from miniredis.resp.errors import syntax_error
 from modules.servers import call
 from values_on_disk import Cooling
 
@@ -24,12 +23,6 @@ from cluster.migration.test_moving import MemoryLinks, MemoryTarget
 
 OK = b"+OK\r\n"
 LIBRARY = "#!lua name=%s\nredis.register_function('%s', function() return 7 end)"
-
-
-class EarlierRelease(MemoryTarget):
-    def reply_to(self, argv: list[bytes], reply: object) -> object:
-        assert argv[0] in b"REPLCONF INFO HELLO CLUSTER SELECT ASKING DEL RESTORE-ASKING".split()
-        return syntax_error() if b"CAPA" in argv else reply
 
 
 class Shards:
@@ -101,12 +94,9 @@ def in_slot(words: list[bytes]) -> list[bytes]:
 @pytest.mark.parametrize(
     "kind", [pytest.param(each, marks=[pytest.mark.nightly] * (at > 7)) for at, each in enumerate(LARGE)]
 )
-@pytest.mark.parametrize("target", [MemoryTarget, pytest.param(EarlierRelease, marks=pytest.mark.nightly)])
-def test_a_value_arrives_with_its_changes(
-    kind: str, target: type[MemoryTarget], monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_value_arrives_with_its_changes(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("miniredis.keyspace.slot_form.SMALL_BYTES", 1000)
-    shards, random = Shards(target), Random(kind)
+    shards, random = Shards(), Random(kind)
     setup, changes = LARGE[kind]
     run_all(shards.source.client, setup)
     shards.source.engine.scheduler.budget_ns = 0  # one step for each slice
@@ -126,9 +116,8 @@ def test_a_value_arrives_with_its_changes(
     assert call(shards.target.client, "TDIGEST.RANK k 100 9999") == ranks
 
 
-@pytest.mark.parametrize("target", [MemoryTarget, EarlierRelease])
-def test_transactions_scripts_databases_and_unnamed_keys_arrive(target: type[MemoryTarget]) -> None:
-    shards = Shards(target)
+def test_transactions_scripts_databases_and_unnamed_keys_arrive() -> None:
+    shards = Shards()
     shards.write("TS.CREATE k", "TS.CREATE {k}sums", "TS.CREATERULE k {k}sums AGGREGATION sum 10", "BF.ADD {k}f a")
     local = shards.source.server.connect()
     local.session.is_replaying = True  # the other shard is not asked
@@ -227,9 +216,10 @@ def test_values_on_disk_arrive_and_stay_cold(shards: Shards) -> None:
 
 
 def test_a_key_that_becomes_stale_during_a_round_does_not_count_after_it() -> None:
-    shards = Shards(EarlierRelease)
+    shards = Shards()
     shards.begin()
     stream = shards.export.stream
+    stream.receiver.volatile_keys |= {b"{k}first", b"{k}second"}  # so their changes do not go as commands
     shards.write("SET {k}first 2")
     stream._slots_left, stream._stale_bytes = list(stream._stale), 0  # a round begins
     shards.write("SET {k}second 1")

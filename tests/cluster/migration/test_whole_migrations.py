@@ -40,11 +40,10 @@ def pair():
     ("kind", "never_sent"),
     [
         ("miniredis", b""),
-        ("old release", b"BLESS SET MSET APPEND INCR RPUSH HSET RESTORE"),
         ("valkey", b"BLESS IFNE JSON.NUMINCRBY TS.ADD"),
         ("redis", b"BLESS IFNE JSON.NUMINCRBY TS.ADD HPEXPIREAT"),
     ],
-    ids=["miniredis", "old release", "valkey", "redis"],
+    ids=["miniredis", "valkey", "redis"],
 )
 def test_keys_arrive_while_they_change_between_all_steps_of_the_snapshot(kind, never_sent, monkeypatch):
     monkeypatch.setattr(slot_senders, "REQUEST_BYTES", 20_000)
@@ -82,9 +81,8 @@ def test_keys_arrive_while_they_change_between_all_steps_of_the_snapshot(kind, n
     parser.feed(b"".join(data for data, _ in sent))
     commands = list(iter(parser.next, NEEDS_MORE))
     assert not {word for argv in commands for word in argv} & {b"SORT", b"PUBLISH", *never_sent.split()}
-    if kind != "old release":
-        assert max(sum(map(len, argv)) for argv in commands) < 300_000, "long values go in pieces"
-        assert [b"INCR", b"{b}count"] in commands, "a change that the target can repeat goes as a command"
+    assert max(sum(map(len, argv)) for argv in commands) < 300_000, "long values go in pieces"
+    assert [b"INCR", b"{b}count"] in commands, "a change that the target can repeat goes as a command"
 
 
 def test_a_migration_ends_although_each_request_is_slow_and_followed_by_writes(pair):

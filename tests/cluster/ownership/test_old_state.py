@@ -190,14 +190,14 @@ def test_nodes_that_are_reset_one_after_the_other_form_a_new_group(restarts):
     world.run_until(lambda: Client(first).call("SET a 1") == OK)
 
 
-@pytest.mark.parametrize("replica", ["synchronous", "of another release", "dead"])
+@pytest.mark.parametrize("replica", ["synchronous", "redis", "dead"])
 def test_a_primary_resigns_before_its_shutdown(replica):
     world = Shards(min_sync_replicas=str(int(replica == "synchronous")))
     (primary, heir), roles = world.members(0), []
     assert not heir.engine.role.resign(roles.clear)
     if replica == "dead":
         heir.end(Restart.CRASH)
-    elif replica == "of another release":
+    elif replica == "redis":
         heir.engine.role.node_options.clear()
     assert primary.engine.role.resign(lambda: roles.append(primary.engine.role.name()))
     world.run_until(lambda: roles)

@@ -4,8 +4,9 @@ import re
 
 import pytest
 
+from miniredis.dispatch.older_peers import REFUSAL, TOO_OLD
 from miniredis.replication.synchronous.terms import Reign
-from replication.fakes import FakeServer, stream_of
+from replication.fakes import FakeServer, problems_of, stream_of
 from replication.fakes import world as world
 from replication.synchronous.machines import Client, Files, Server, formed, is_settled
 from replication.test_fake_primary import sized
@@ -24,7 +25,7 @@ def group_of(server):
 
 def reply_to_psync(server, options, history="?"):
     client = server.connect()
-    client.call(b"REPLCONF", b"listening-port", b"7", *options.encode().split())
+    client.call(b"REPLCONF", b"listening-port", b"7", b"capa", b"origin", *options.encode().split())
     client.send(stream_of(f"PSYNC {history} 1"))
     server.world.run(0.01)
     reply = client.received().lstrip(b"\n").partition(b"\r\n")[0].decode()
@@ -71,17 +72,26 @@ def test_founder_learns_from_the_replicas_that_it_refuses(world):
     assert founder.call("PING").startswith(b"-NOQUORUM")
 
 
+def test_older_member_can_neither_follow_nor_fence(world):
+    primary, _ = formed(world, 2)
+    group, term, state = group_of(primary), int(primary.info("sync_term")), primary.storage.state
+    older = Client(primary)
+    older.call(f"REPLCONF listening-port 7 capa eof capa psync2 capa sync:{group}:{term + 1}:member")
+    assert older.call("PSYNC ? -1").decode() == f"-NOMASTERLINK {REFUSAL}\r\n"
+    assert older.call(f"REPLCONF fence {group}:{term + 1}").decode() == f"-ERR {REFUSAL}\r\n"
+    assert primary.is_leading() and primary.storage.state == state
+    assert "old_replica" in problems_of(primary)
+
+
 # -- fake candidates
 
 
 @pytest.mark.parametrize("asked", [0, 1], ids=["primary", "replica"])
-def test_member_tells_its_state_with_ids_only_on_request(world, asked):
+def test_member_tells_its_state(world, asked):
     server = formed(world, 3)[asked]
     world.run(1.5)
     term, group = server.info("sync_term"), group_of(server)
     head = rf"\+{term} {term}:\d+ \d+ {int(not asked)} "
-    reply = server.call("REPLCONF", "fence", f"{group}:0").decode()
-    assert re.fullmatch(rf"{head}{term},\d+,1(,\+[\d.:]+){{3}}\r\n", reply)
     reply = server.call("REPLCONF", "fence", f"{group}:0", "ids", "yes").decode()
     assert re.fullmatch(rf"{head}v2,\S+ {server.info('sync_id')} {term}:\d+ 0 1 - -\r\n", reply)
 
@@ -90,7 +100,8 @@ def test_member_tells_its_state_with_ids_only_on_request(world, asked):
 def test_primary_yields_to_a_later_term_and_returns_if_nobody_takes_it(world, fenced):
     servers = primary, *_ = formed(world, 3)
     term = int(primary.info("sync_term")) + 9
-    assert servers[fenced].call("REPLCONF", "fence", f"{group_of(primary)}:{term}").startswith(b"+%d " % term)
+    reply = servers[fenced].call("REPLCONF", "fence", f"{group_of(primary)}:{term}", "ids", "yes")
+    assert reply.startswith(b"+%d " % term)
     assert b"promised %d\n" % term in servers[fenced].storage.state
     world.run_until(lambda: primary.info("sync_state") == "candidate", 1.4)
     assert primary.call("GET", "k").startswith(b"-MASTERDOWN")
@@ -167,7 +178,8 @@ def test_endless_testimony_is_not_buffered(world):
 
 
 UNKNOWN = {"REPLCONF": "-ERR Unrecognized REPLCONF option"}
-SURVEY, AHEAD = r"REPLCONF fence \w+:0 ", "+{term} {term}:9999999 9999999 0 -"
+REST = f"{'1' * 16} - 0 0 ? -"
+SURVEY, AHEAD = r"REPLCONF fence \w+:0 ", "+{term} {term}:9999999 9999999 0 - " + REST
 INFO = "role:slave\nmaster_replid:{history}\n"
 
 
@@ -177,9 +189,10 @@ INFO = "role:slave\nmaster_replid:{history}\n"
         (UNKNOWN | {"INFO": "-NOPERM"}, "refuses our masteruser"),
         (UNKNOWN | {"INFO": INFO + "master_link_down_since_seconds:-1"}, "has restarted"),
         (UNKNOWN | {"INFO": INFO, "REPLICAOF": "-NOPERM"}, "refuses our masteruser"),
+        ({"REPLCONF fence": AHEAD.removesuffix(" 0 ? -")}, TOO_OLD),
         ({"REPLCONF": "?"}, "loading, busy"),
         ({SURVEY: AHEAD, "REPLCONF": "-ERR another group"}, "without this member's state"),
-        ({SURVEY: AHEAD, "REPLCONF": f"+{1 << 50} - 0 0 -"}, "a later term"),
+        ({SURVEY: AHEAD, "REPLCONF": f"+{1 << 50} - 0 0 - {REST}"}, "a later term"),
         ({"REPLCONF fence": AHEAD, "PSYNC": "-NOPERM"}, "refuses to send"),
     ],
 )

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.replication.synchronous import peers
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, formed, is_settled, isolate, restart
 from replication.world import ServerNetwork
 
@@ -210,13 +209,6 @@ def test_each_procedure_ends_with_a_group_that_can_fail_over(world, procedure: s
     else:
         servers = [first, second, third, attach(first)]
     until_healthy(servers)
-    fail_over(servers[:1], *servers[1:])
-
-
-def test_members_of_a_release_without_trials_count(world, monkeypatch: pytest.MonkeyPatch):
-    parse = peers.parse_testimony
-    monkeypatch.setattr(peers, "parse_testimony", lambda text: parse(b" ".join(text.split()[:8])))
-    servers = until_healthy(formed(world, 3))
     fail_over(servers[:1], *servers[1:])
 
 

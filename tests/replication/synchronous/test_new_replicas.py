@@ -55,7 +55,7 @@ def test_replica_without_its_first_snapshot_does_not_stand_for_election(world):
 
 
 def test_members_bring_their_data_to_an_empty_node_that_has_taken_over(world, monkeypatch):
-    """Release 0.6 does not refuse the takeover."""
+    """The second line of defence, if the node does not refuse the takeover."""
     newcomer = attach(world)
     monkeypatch.setattr(newcomer.replication.group, "has_had_data", lambda: True)
     world.servers[7001].call("CONFIG", "SET", "repl-diskless-sync-delay", 0)

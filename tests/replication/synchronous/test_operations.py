@@ -261,7 +261,7 @@ def test_candidate_that_cannot_finish_its_fetch_stays_a_replica_and_succeeds_lat
         isolate(world, late)
     elif event == "later term":
         ledger = late.replication.group.ledger
-        late.call("REPLCONF", "fence", f"{ledger.group:06x}:{ledger.promised + 1}")
+        late.call("REPLCONF", "fence", f"{ledger.group:06x}:{ledger.promised + 1}", "ids", "yes")
     else:
         Client(late).send(f"REPLICAOF {HOST} 1", f"REPLICAOF {HOST} 7001")
     assert re.match(b"-NOQUORUM .*" + reason, client.call())

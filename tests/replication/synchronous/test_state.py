@@ -37,7 +37,6 @@ def check_step(old, new, is_committed):
         assert all(len(used.voters - each) <= used.needed for each in quorums)
     assert not any(new.is_majority(each) and new.is_majority(new.voters - each) for each in subsets(new.voters))
     assert parse_roster(new.encode()) == new
-    assert parse_roster(new.encode_by_address()).voters == {SERVERS[each] for each in new.voters}
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -104,8 +103,7 @@ def test_testimony_is_read_as_it_was_written():
         is_leading, is_intact, is_attached = chance.choices([False, True], k=3)
         missed, dropped = chance.choice([None, frozenset(), frozenset(some)]), chance.choice([{}, {some[0]: b"old:2"}])
         said = peers.Testimony(9, position, 7, is_leading, PAIR, AUTHOR, held, is_intact, is_attached, missed, dropped)
-        assert peers.parse_testimony(said.encode(with_ids=True)) == said
-        assert peers.parse_testimony(said.encode(with_ids=False)).held == position
+        assert peers.parse_testimony(said.encode()) == said
 
 
 @pytest.mark.parametrize(

@@ -243,7 +243,7 @@ def test_a_damaged_state_file_stops_the_server(world, text: bytes):
 @pytest.mark.parametrize("value", ["", "x", "000001:1", "000001:-1", "000001:" + "9" * 30])
 def test_a_bad_request_fences_nobody(world, value: str):
     primary, _ = formed(world, 2)
-    assert primary.call("REPLCONF", "fence", value).startswith(b"-ERR")
+    assert primary.call("REPLCONF", "fence", value, "ids", "yes").startswith(b"-ERR")
     assert primary.is_leading()
 
 

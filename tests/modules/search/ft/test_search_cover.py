@@ -296,24 +296,18 @@ def test_a_few_links_carry_all_queries_and_a_slow_one_holds_up_no_other(monkeypa
     assert all(each.has_ended for each in library.links.opened)
 
 
-def test_with_a_node_of_an_earlier_release_each_shard_answers_for_whatever_it_has():
+def test_beside_a_redis_a_search_fails_and_a_query_by_labels_covers_one_shard():
     library = Library()
-    library.open_slot()
-    library.migrate(library.keys()[::2])
-
-    def refuse_orders(node, argv):
-        if node is library.source and argv[1:2] == [b"SLOTS"]:
-            FaultRule(node.engine).add(ERROR, b"ERR unknown command 'SLOTS'", argv[0].decode(), None, 1, 1)
-
-    library.links.before_request = refuse_orders
-    for node in (1, 2):
-        library.check(node, queries=QUERIES[:10])
-    assert library.ask(b"TS.QUERYINDEX", b"kind=x", node=2) == library.third.call(
-        "_TS.SHARD", "TS.QUERYINDEX", "kind=x"
-    )
+    faults = FaultRule(library.source.engine)
+    for command in ("_FT.SHARD", "_TS.SHARD"):
+        faults.add(ERROR, b"ERR unknown command", command, None, 1, None)
+    alone = library.third.call("_TS.SHARD", "TS.QUERYINDEX", "kind=x")
+    for _ in range(2):  # the second time, the node is not asked
+        assert library.ask(b"FT.SEARCH", b"i", b"word", node=2).startswith(b"-ERR unknown command '_FT.SHARD' at")
+        assert library.ask(b"TS.QUERYINDEX", b"kind=x", node=2) == alone
 
 
-def test_an_upgraded_node_gets_orders_as_soon_as_it_has_restarted():
+def test_a_node_that_replaces_a_redis_gets_orders_at_once():
     library = Library()
     FaultRule(library.source.engine).add(ERROR, b"ERR unknown command '_TS.SHARD'", "_TS.SHARD", None, 1, 1)
     words = QUERIES[13].split()

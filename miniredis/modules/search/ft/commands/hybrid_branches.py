@@ -274,9 +274,7 @@ class ClusterBranches(Branches):
         row = placed_rows(columns, names, [row])[0]
         return row + [None] * (len(columns.names) - len(row))
 
-    def _note_warnings(self, warnings: list[bytes] | int) -> None:
-        """Keep the warnings of a shard.  A node of an older release only tells whether it reached the timeout."""
-        texts = warnings if isinstance(warnings, list) else [TIMED_OUT] * warnings
+    def _note_warnings(self, texts: list[bytes]) -> None:
         if any(text.startswith(TIMED_OUT) for text in texts):
             self._answers.miss(is_late=True)
         self.warnings += [text for text in texts if text not in self.warnings]

@@ -76,7 +76,7 @@ class HybridPlan:
         request.steps = [*others, *loads] if only_pages else [*loads, *others]
         request.counts_all = not request.has_cursor and not only_pages
 
-        # Shards send their rows in these columns: nodes of all releases must agree on the order.
+        # Shards send their rows in these columns: all nodes must agree on the order, also during a rolling upgrade.
         names = [EXPLAINED] if request.explains_scores else []
         if not loads and (request.mentions_key or not is_grouped):
             names.append(KEY)

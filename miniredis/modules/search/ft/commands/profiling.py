@@ -213,9 +213,8 @@ class ProfiledMerging(ProfiledQuery):
         for answer in self._replies:
             if isinstance(answer, MapReply):
                 profile = answer.flat[-1]
-                # A node of an older release sends its profile without a list of shards.
                 listed = profile.flat[1] if isinstance(profile, MapReply) else None
-                shards += listed if isinstance(listed, list) else [profile]
+                shards += listed if isinstance(listed, list) else []
         times = self._times(
             {
                 b"Total Coordinator time": self._merged_ns - self._began_ns,

@@ -117,7 +117,7 @@ def ft_shard(ctx: Context, argv: list[bytes]) -> object:
 
 
 def _read(ctx: Context, argv: list[bytes], share: Share | None, expected: list[bytes]) -> object:
-    """The encoded reply, or a Deferred.  Nodes up to release 0.6 send no order, and so have no `share`."""
+    """The encoded reply, or a Deferred.  A request without an order has no `share`, and covers all documents here."""
     patterns, argv = _split_rights(argv)
     catalog = catalog_of(ctx)
     if argv == [SUMMARY] and (convergence := convergence_of(catalog)) is not None:

@@ -17,9 +17,8 @@ from miniredis.modules.search.ft.coordinator.convergence import Convergence, con
 from miniredis.modules.search.ft.coordinator.requests import (
     ANSWER_S,
     CHANGE,
-    ask_for_client,
+    ask_node,
     client_rights,
-    is_unknown,
 )
 from miniredis.modules.search.ft.coordinator.shards import demand_waiting, other_primaries, shards_of
 from miniredis.modules.search.ft.coordinator.versions import ALIAS, DICTIONARY, Versions
@@ -115,9 +114,7 @@ async def _send_change(
     convergence: Convergence, node: ClusterNode, versions: list[bytes], argv: list[bytes], rights: list[bytes]
 ) -> object:
     engine = convergence.catalog.engine
-    reply = await ask_for_client(engine, node, [CHANGE, *versions, *argv], ANSWER_S, rights)
-    if is_unknown(reply, VERSION):
-        return await ask_for_client(engine, node, [CHANGE, *argv], ANSWER_S, rights)
+    reply = await ask_node(engine, node, [CHANGE, *rights, *versions, *argv], ANSWER_S)
     if isinstance(reply, ReplyError) and reply.code().startswith(b"SEARCH_") and await convergence.update(node) is True:
         return OK  # the command did not fit the definitions that the node had
     return reply

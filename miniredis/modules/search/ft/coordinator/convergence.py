@@ -18,10 +18,9 @@ from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.queries.gathering import answers
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.coordinator.requests import ANSWER_S, CHANGE, READ, ask_node, is_unknown
+from miniredis.modules.search.ft.coordinator.requests import ANSWER_S, CHANGE, READ, ask_node
 from miniredis.modules.search.ft.coordinator.scopes import limit_to_node
 from miniredis.modules.search.ft.coordinator.versions import INDEX, Versions
-from miniredis.modules.search.ft.definitions import definition_commands
 from miniredis.resp.errors import ReplyError
 
 #: After READ: asks for `Versions.summary`.
@@ -126,8 +125,6 @@ class Convergence:
         if not versions.summary() or node.server_kind():
             return False
         reply = await ask_node(engine, node, [READ, SUMMARY], ANSWER_S)
-        if is_unknown(reply, SUMMARY):
-            return await self._fill_earlier_release(node)
         if not isinstance(reply, list):
             return reply if isinstance(reply, ReplyError) else False
         theirs = dict(zip(reply[::2], reply[1::2], strict=False))
@@ -138,17 +135,6 @@ class Convergence:
                 reply = await ask_node(engine, node, [CHANGE, MERGE, item, b"%d" % versions.of(item), *rows], ANSWER_S)
                 result = reply if isinstance(reply, ReplyError) else result
         return result
-
-    async def _fill_earlier_release(self, node: ClusterNode) -> bool | ReplyError:
-        """A node without versions gets the definitions only if it has never had any."""
-        engine = self.catalog.engine
-        reply = await ask_node(engine, node, [READ, b"FT._LIST"], ANSWER_S)
-        if isinstance(reply, ReplyError) and reply.code() == NO_DEFINITIONS:
-            for command in definition_commands(self.catalog):
-                reply = await ask_node(engine, node, [CHANGE, *command], ANSWER_S)
-                if isinstance(reply, ReplyError):
-                    return reply
-        return False
 
 
 def convergence_of(catalog: Catalog) -> Convergence | None:

@@ -3,8 +3,7 @@
 A LOAD may overwrite a column that an earlier step uses: LOAD * puts a field's text in place of its sort value.  So the
 shard sends the overwritten values too, and the merging node works with those until it comes to that LOAD.
 
-They travel in the hidden column of the document, as `[place, value, ...]` for each LOAD.  Nodes of release 0.7 leave
-that column empty, and do not read it.
+They travel in the hidden column of the document, as `[place, value, ...]` for each LOAD.
 """
 
 from __future__ import annotations

@@ -41,7 +41,7 @@ MISSING: Final = b"A shard does not answer"
 
 
 def cut_mark(is_late: bool, has_more_expansions: bool) -> bool | None:
-    """Why a shard lacks results.  None: too many expansions, since older nodes take all that is true as late."""
+    """Why a shard lacks results: True for a timeout, None for too many expansions, and False if it lacks none."""
     return None if has_more_expansions and not is_late else is_late
 
 

@@ -18,7 +18,7 @@ from miniredis.commands.context import Context
 from miniredis.dispatch.contexts import engine_of
 from miniredis.modules.search.base.errors import index_not_found
 from miniredis.modules.search.ft.coordinator.convergence import CREATED_ANEW, NO_DEFINITIONS, convergence_of
-from miniredis.modules.search.ft.coordinator.requests import READ, ask_for_client, client_rights
+from miniredis.modules.search.ft.coordinator.requests import READ, client_rights
 from miniredis.modules.search.ft.coordinator.scopes import run_for_share
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.ft.scheduler import note_timeout
@@ -71,9 +71,6 @@ class SearchQuestion(Question):
 
     def answer_here(self, share: Share) -> object:
         return run_for_share(self.shards.catalog, share, self.argv, lambda: self.here(self.shards.ctx, self.argv))
-
-    async def answer_of_old(self, node: ClusterNode, patience_s: float) -> object:
-        return await ask_for_client(self.cluster.engine, node, [READ, *self.argv], patience_s, self.shards.rights)
 
     async def prepare(self, node: ClusterNode, refusal: ReplyError) -> bool | ReplyError:
         """Send the definitions to a primary that lacks the index."""

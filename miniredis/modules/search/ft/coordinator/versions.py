@@ -22,7 +22,7 @@ INDEX: Final = b"ft-index:"
 ALIAS: Final = b"ft-alias:"
 DICTIONARY: Final = b"ft-dictionary:"
 KINDS: Final = (INDEX, ALIAS, DICTIONARY)
-#: The version of what an earlier release or a single server has created.
+#: The version of an item for which none is stored, such as one that a single server has created.
 FIRST_VERSION: Final = 1
 #: The number of deleted items that are remembered.
 MAX_DELETED: Final = 10_000
