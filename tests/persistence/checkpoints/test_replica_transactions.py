@@ -18,7 +18,7 @@ def as_replica(server):
     server.replication.follow("10.0.0.1", 7001)
     link = server.replication.primary_link
     link.link_made()
-    link.link_received(b"+PONG\r\n+OK\r\n+OK\r\n+OK\r\n+CONTINUE\r\n")
+    link.link_received(b"+PONG\r\n+OK\r\n+OK\r\n-ERR no such option\r\n+CONTINUE\r\n")
     assert link.is_up()
     return server
 

@@ -328,11 +328,12 @@ def replication(watch, replica):
 
 def slow_transfer(replica):
     """The primary is a socket that sends only the start of a snapshot."""
+    replies = {b"PING": b"+PONG\r\n", b"REPLCONF": b"+OK\r\n", b"INFO": b"$0\r\n\r\n"}
     with socket.create_server(("127.0.0.1", 0)) as listener:
         replica.after(f"CONFIG SET repl-diskless-load flushdb; REPLICAOF 127.0.0.1 {listener.getsockname()[1]}")
         with listener.accept()[0] as link, link.makefile("rb") as lines:
             for line in iter(lines.readline, b"PSYNC\r\n"):
-                link.sendall({b"PING": b"+PONG\r\n", b"REPLCONF": b"+OK\r\n"}.get(line.strip(), b""))
+                link.sendall(replies.get(line.strip(), b""))
             replica.moves(
                 """master_sync_in_progress master_sync_total_bytes master_sync_read_bytes master_sync_left_bytes
                 master_sync_perc master_sync_last_io_seconds_ago loading""",
