@@ -21,6 +21,7 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_STREAM_WAITS
+from miniredis.dispatch.older_peers import TOO_OLD
 from miniredis.dispatch.problems import without_user_data
 from miniredis.formats.aof import encode_command
 from miniredis.formats.dialects import Dialect
@@ -290,7 +291,8 @@ class PrimaryConnection(ConnectionUser):
                 self.sync_failure = why, remedy
             else:
                 self.failure = why, remedy or ("" if self.is_up() else remedy_for_link(why, self.network))
-            self.log_attempt("warning", why)
+            if why != TOO_OLD:  # the standing problem logs that once, with its remedy
+                self.log_attempt("warning", why)
         self.drop()
         self._enter(LinkState.CONNECT)
 

@@ -109,7 +109,8 @@ class PrimaryLink(PrimaryConnection):
             line = bytes(header[:place]).rstrip(b"\r")
             del header[: place + 1]
             if not line:
-                self.failure = None  # the primary has accepted us, and prepares a snapshot
+                if self.handshake is None or not self.handshake.is_reading_information():
+                    self.failure = None  # the primary has accepted us, and prepares a snapshot
                 continue
             if self.state == LinkState.TRANSFER:
                 self._begin_payload(line)

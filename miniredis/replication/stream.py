@@ -321,7 +321,7 @@ class PrimaryStream:
         is_defect = reply.message == internal_error().message
         if not is_defect:  # the engine has counted that
             self.engine.stats.counters.unexpected_errors += 1
-        # Earlier releases sent a command that was refused halfway as it was, for the changes before its error.
+        # Redis sends a command that was refused halfway as it was, for the changes before its error.
         is_of_disk = isinstance(reply, UnreadableValue)
         if not self._may_fail(argv, is_explained=not is_of_disk) and (is_defect or not has_changed or is_of_disk):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"

@@ -115,7 +115,7 @@ def replica_of(world: ServerNetwork, version: bytes, commands: list[list[bytes]]
     link = replica.replication.primary_link
     world.run_until(lambda: link.handshake is not None)
     primary.is_paused = True  # the test answers in its place
-    start = b"+PONG\r\n" + b"+OK\r\n" * 3 + b"+FULLRESYNC %b 0\r\n$%d\r\n" % (b"a" * 40, len(snapshot))
+    start = b"+PONG\r\n" + b"+OK\r\n" * 5 + b"+FULLRESYNC %b 0\r\n$%d\r\n" % (b"a" * 40, len(snapshot))
     link.link_received(start + snapshot + b"".join(map(encode_command, [*commands, [b"SET", b"last", b"1"]])))
     world.run_until(lambda: replica.call("EXISTS", "last") == b":1\r\n")
     return replica, log
