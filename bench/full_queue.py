@@ -6,8 +6,8 @@ Each library meets a disk of that size, `maxdisk` of that size, and `maxmemory`.
 namespace of the server's own, which needs `unshare`.  The workers start only when the server is full.  They have their
 default settings, except that finished jobs are not kept.  The producer keeps trying until half of the jobs are done.
 
-The server finds the workers by its guess, or by the rule `use-reserve`.  Every other job of Sidekiq is delayed, which
-needs the rule.  Sidekiq must be installed, as by Debian's package ruby-sidekiq.
+The workers have the rule `use-reserve`.  Every other job of Sidekiq is delayed.  Sidekiq must be installed, as by
+Debian's package ruby-sidekiq.
 """
 
 from __future__ import annotations
@@ -90,16 +90,15 @@ def limited(command: str, disk: Path, megabytes: int, limit: str) -> str:
     return f"unshare --map-root-user --mount sh -c {shlex.quote(mount)} sh {command}"
 
 
-def measure(library: str, limit: str, by: str, options: argparse.Namespace) -> tuple[list[str], bool]:
+def measure(library: str, limit: str, options: argparse.Namespace) -> tuple[list[str], bool]:
     """The row of one library, and whether each accepted job was done once."""
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryDirectory() as disk:
         notes = Path(folder)
         with started("queue", limited(options.server, Path(disk), options.megabytes, limit)) as server:
             empty, arguments = server.resident_bytes(), (options.libraries, notes, options.job_bytes)
-            url = worker_url = f"redis://127.0.0.1:{server.port}"
-            if by == "rule":
-                server.command("ACL SETUSER worker on >secret ~* &* +@all use-reserve")
-                worker_url = url.replace("//", "//worker:secret@")
+            url = f"redis://127.0.0.1:{server.port}"
+            server.command("ACL SETUSER worker on >secret ~* &* +@all use-reserve")
+            worker_url = url.replace("//", "//worker:secret@")
             with running(library, "produce", url, *arguments):
                 wait_for(notes, "refused", 1, 10 * STUCK_S)
                 wait_for(notes, "accepted", sys.maxsize, FULL_S)
@@ -123,7 +122,7 @@ def measure(library: str, limit: str, by: str, options: argparse.Namespace) -> t
         reached = next((name for name in ("maxdisk", "maxmemory", "disk") if name in error), error)
         once = sum(done[number] == 1 for number in accepted)
         problems = log.count("Problem data_limit has passed") + is_listed
-        row = [library, by, reached, f"{backlog * options.job_bytes / 2**20:.0f}", f"{once} of {len(accepted)}"]
+        row = [library, reached, f"{backlog * options.job_bytes / 2**20:.0f}", f"{once} of {len(accepted)}"]
         return [*row, str(problems), f"{growth:.2f}"], is_right
 
 
@@ -132,7 +131,6 @@ def main() -> int:
     parser.add_argument("--server", required=True, help="command of the server to measure")
     parser.add_argument("--only", nargs="+", default=LIBRARIES, choices=LIBRARIES)
     parser.add_argument("--limits", nargs="+", default=["disk", "maxdisk"], choices=["disk", "maxdisk"])
-    parser.add_argument("--by", nargs="+", default=["guess", "rule"], choices=["guess", "rule"])
     parser.add_argument("--megabytes", type=int, default=100, help="of the disk or maxdisk; maxmemory is half of it")
     parser.add_argument("--job-bytes", type=int, default=200_000)
     parser.add_argument("--libraries", type=Path, default=ROOT / "build" / "queues", help="where they are installed")
@@ -140,13 +138,12 @@ def main() -> int:
     options = figures.parse_options(parser, limits=["disk"])
     install(options.libraries)
     rows, is_right = [], True
-    for library, by, limit in product(options.only, options.by, options.limits):
-        if (library, by) != ("Sidekiq", "guess"):
-            row, is_done = measure(library, limit, by, options)
-            rows.append(row)
-            is_right = is_right and is_done
-            print(*row, sep="  ", file=sys.stderr)
-    titles = ["library", "workers by", "stopped by", "backlog, MB", "jobs done once", "times listed", "memory"]
+    for library, limit in product(options.only, options.limits):
+        row, is_done = measure(library, limit, options)
+        rows.append(row)
+        is_right = is_right and is_done
+        print(*row, sep="  ", file=sys.stderr)
+    titles = ["library", "stopped by", "backlog, MB", "jobs done once", "times listed", "memory"]
     table = grid(titles, rows)
     method = f"a disk or maxdisk of {options.megabytes} MB, jobs of {options.job_bytes:,} bytes"
     figures.report(options.write, "full queue", method, table)

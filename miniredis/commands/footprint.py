@@ -117,7 +117,7 @@ class Footprint:
         # The values that the command stores.
         #: Whether it may store a value of another type than that of its group, as RENAME does.
         self.stores_any_type = stores_any_type
-        #: Whether it lengthens a list or a stream.
+        #: Whether it adds to a list or a stream at `first_item`.
         self.pushes = pushes
 
         # Its logged form.

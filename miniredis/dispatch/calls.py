@@ -21,10 +21,10 @@ def positions(command: Command, argv: list[bytes]) -> list[int]:
     return command.key_positions(argv, with_channels=True) if is_routed is None or is_routed(argv) else []
 
 
-def has_key_flags(command: Command, flag: str, other: str = "") -> bool:
-    """Whether one of a command's keys has these flags."""
+def has_key_flag(command: Command, flag: str) -> bool:
+    """Whether one of a command's keys has this flag."""
     for spec in command.key_specs:  # noqa: SIM110 (a generator would slow each write under a limit)
-        if flag in spec.flags and (not other or other in spec.flags):
+        if flag in spec.flags:
             return True
     return False
 

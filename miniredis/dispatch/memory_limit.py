@@ -63,10 +63,6 @@ DATA_LIMIT_ON_DISK: Final = ProblemKind(
     "db.worker_url for a folder. Or delete keys, or provide more of the room that the cause names.",
     expiry_ms=10_000,
 )
-#: The share of a request that may use all eighths of the reserve beyond a limit.
-WHOLE_RESERVE: Final = 8
-#: The share of a request that is neither a worker's nor a new job.  It stops at a limit, and at a disk that is full.
-NO_CLAIM: Final = -1
 
 
 class RoomPolicy:

@@ -175,8 +175,7 @@ class Database:
     def worker_url(self) -> str:
         """A URL like `tcp_url` for the workers of a job queue.  Raises `OpenError`.
 
-        Its clients may use the reserve beyond maxdisk and maxmemory.  From its first use until the last close, clients
-        of the other URLs stop at the limit.
+        Its clients may use the reserve beyond maxdisk and maxmemory.  Clients of the other URLs stop at the limit.
         """
         login, _, address = self.tcp_url.rpartition("@")
         self._open_handle().name_workers()

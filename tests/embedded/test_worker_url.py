@@ -22,7 +22,6 @@ def test_only_its_clients_pass_the_limit(tmp_path: Path, keywords: dict[str, str
     with miniredis.open(tmp_path, maxdisk="1mb", **keywords) as db:
         url, other = db.worker_url, db.client()
         assert urlsplit(url).port == urlsplit(db.tcp_url).port and not urlsplit(url).username
-        other.rpush("jobs", "one")  # so the guess would let any client register
         with pytest.raises(redis.ResponseError, match="maxdisk"):
             for number in range(100):
                 other.set(f"body:{number}", os.urandom(20_000))

@@ -328,7 +328,7 @@ def _owner_was_undecided(case: Case) -> bool:
 def _room_was_short(case: Case) -> bool:
     machines = [each for each in case.site.machines if each.checker] if case.asks_shards() else []
     rooms = [case.checker.room, *[each.checker.room for each in machines]]
-    is_worker = case.checker.room.is_worker(case.connection, case.since_s)
+    is_worker = b"worker" in case.connection.requests[0].argv
     return any(room.may_refuse(case.error, case.words, case.since_s, is_worker) for room in rooms)
 
 

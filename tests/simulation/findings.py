@@ -37,7 +37,6 @@ FINDINGS = {
     "failing-searches": ("--workloads=shards", "Nothing explains b'NODEFINITIONS"),
     "forgotten-scripts": ("--workloads=full-queues", "NOSCRIPT|has run within"),
     "unchecked-producers": ("--workloads=full-queues", "lets a producer|above maxmemory"),
-    "unguessed-workers": ("--workloads=guessed-workers", "Nothing explains b.OOM"),
     "uncounted-fields": ("--workloads=patches", "counts"),
     "unrefused-writes": ("--workloads=disks", "although"),
     "unlimited-scripts": ("--workloads=full-queues", "above maxmemory|its value >"),

@@ -36,7 +36,6 @@ FEATURES = {
     "defects": 0.3,
     "small-disk": 0,
     "client-limits": 0,
-    "guess": 0,
     "common-data": 0,
 }
 DRAWN = [name for name, share in FEATURES.items() if share]
@@ -109,8 +108,7 @@ class Plan:
 
     def shared_lines(self) -> list[str]:
         """The configuration of the plain engine."""
-        users = [each.removesuffix(" use-reserve") for each in USERS] if "guess" in self.features else USERS
-        return [f"{name} {value}" for name, value in self.shared.items()] + [f"databases {self.databases}", *users]
+        return [f"{name} {value}" for name, value in self.shared.items()] + [f"databases {self.databases}", *USERS]
 
     def lines(self) -> list[str]:
         return self.shared_lines() + ["rename-command RESTORE ''"] * ("renamed" in self.features)

@@ -169,8 +169,7 @@ CHANGES = {
     "forgotten-scripts": [
         Change("scripting/commands.py", "if len(argv[1]) != 40:", "if len(argv[1]) != 40 or ctx.client.id % 2:")
     ],
-    "unchecked-producers": [Change("refusals.py", "if session.uses_reserve() else 0", "")],
-    "unguessed-workers": [Change("workers.py", "return OF_WORKER", "return 0")],
+    "unchecked-producers": [Change("refusals.py", "session.uses_reserve()", "True")],
     "uncounted-fields": [
         Change("hashes.py", "def memory(self) -> int:", "def memory(self) -> int:\n        return 100")
     ],

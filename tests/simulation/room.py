@@ -22,8 +22,6 @@ PROOF_S = 0.05
 #: These work a queue off, and are never refused for lack of room.  With hot-memory neither are moves.
 CONSUMERS = set(b"LPOP RPOP BLPOP BRPOP LMPOP BLMPOP LREM LTRIM XREADGROUP XACK XDEL XTRIM HDEL DEL UNLINK".split())
 MOVES = {b"LMOVE", b"BLMOVE", b"RPOPLPUSH", b"BRPOPLPUSH"}
-#: The guess takes a connection for a worker's for so long after it has asked a list for a job.
-GUESSED_S = 59
 #: A disk with more free space than this, beside three times its data, is not short.
 DISK_MARGIN_BYTES = 2 << 20
 
@@ -35,8 +33,7 @@ def _is_move(command) -> bool:
 class Room:
     def __init__(self, machine, plain) -> None:
         self.machine, self.world, self.engine, self.plain = machine, machine.world, machine.engine, plain
-        self._guesses = "guess" in machine.site.plan.features
-        #: When it last refused a request at a limit, and beyond the part of the reserve that workers are sure of.
+        #: When it last refused a request at a limit, and beyond the reserve.
         self.short_s = self._full_s = -1.0
         #: When it last evicted each key.
         self.evicted_s: dict[tuple[int, bytes], float] = {}
@@ -84,13 +81,6 @@ class Room:
         limit = self.engine.config.int(name)
         return limit + share * limit / 8 if name == "maxdisk" or self.engine.config.int("hot-memory") else limit
 
-    def is_worker(self, connection, since_s: float) -> bool:
-        """Whether the server must know that a connection is a worker's: by the rule, or else since it takes jobs."""
-        if not self._guesses:
-            return b"worker" in connection.requests[0].argv
-        recent = [each for each in connection.requests if self.world.now - GUESSED_S < each.sent_s < since_s]
-        return any(each.argv[0] == b"LPOP" and each.has_run for each in recent)
-
     def _is_short(self, extra_bytes: int, share: float = 0, evicted_bytes: int = 0) -> bool:
         """Whether the data would pass a limit with so many more bytes, even if all values had left memory."""
         config, figures = self.engine.config, self.machine.info("persistence")
@@ -125,7 +115,7 @@ class Room:
         refusals = errors.get(b"OOM", 0) + errors.get(b"EXECABORT", 0)
         if refusals != self._refusals and self.world.now > self._full_s + PROOF_S and self._is_short(0):
             self.short_s = self.world.now
-            self._full_s = self.world.now if self._is_short(0, 0.75 if self._guesses else 1) else self._full_s
+            self._full_s = self.world.now if self._is_short(0, 1) else self._full_s
         self._refusals = refusals
 
     def may_refuse(self, error: bytes, words: list[bytes], since_s: float, is_worker: bool) -> bool:
@@ -135,7 +125,7 @@ class Room:
         has_reserve = "hot-memory" in self.machine.site.plan.features and not is_like_redis
         if words[0] in CONSUMERS or (words[0] in MOVES and has_reserve and b"disk" in error):
             return False
-        if is_for_others and is_worker and not self._guesses:
+        if is_for_others and is_worker:
             return False
         if b"disk is full" in error:
             is_short = is_for_others and disk.free_bytes() < DISK_MARGIN_BYTES + 3 * disk.used_bytes()
@@ -169,7 +159,7 @@ class Room:
             self._check_growth([command], session)
 
     def _check_growth(self, commands: list, session) -> None:
-        config, self._may_use_reserve = self.engine.config, self._guesses or session.user_name == b"worker"
+        config, self._may_use_reserve = self.engine.config, session.user_name == b"worker"
         self._is_adding = any(
             each.flags & DENYOOM and not (config.int("hot-memory") and _is_move(each)) for each in commands
         )

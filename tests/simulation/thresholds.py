@@ -119,14 +119,14 @@ EXCUSED = {
         *_S *_SECONDS *_NS *_TIMEOUTS""",
     "They are ratios or counts of attempts, which small data meets as large data does.": """*_PART *_FACTOR *_SHARE
         *_DIVISOR *_PRESSURE *.MAX_PASSES *.MAX_RESTARTS *.MAX_CATCH_UPS *.TWIN_ERRORS *.FUTILE_LOOKS *.OUTWEIGHS
-        *.WHOLE_RESERVE *.PAGES_AHEAD *.ROWS_PER_SEARCH *.MIN_PAGES *.MIN_PINNED *._MOVE_COST *.WIDER *.READERS
+        *.PAGES_AHEAD *.ROWS_PER_SEARCH *.MIN_PAGES *.MIN_PINNED *._MOVE_COST *.WIDER *.READERS
         *.MAX_CHECKSUMS *.MAX_VISITS_PER_DELETION keyspace.eviction.BATCH keyspace.eviction.DRAWS
         *_PERCENT *.AMPLIFICATION *.DESCRIPTORS_AT_ONCE
         dispatch.forkless.MAX_LIMIT cluster.migration.slot_senders.SLICES""",
     "They are slack of a limit, on which the checks of room.py rest.": """persistence.checkpoints.room.*
         persistence.checkpoints.reserve.* persistence.checkpoints.refusals.* persistence.checkpoints.gate.*
         persistence.checkpoints.policy.SMALL_BYTES persistence.checkpoints.policy.RESERVING_BYTES
-        dispatch.guess.* dispatch.forkless.STALL_BYTES dispatch.clients.session.ALL_CHECKED_UP_TO""",
+        dispatch.forkless.STALL_BYTES dispatch.clients.session.ALL_CHECKED_UP_TO""",
     "They bound a size that follows a limit, or a constant that shrinks.": """keyspace.segments.output.*
         keyspace.segments.store.MAX_PAGE_BYTES keyspace.segments.pinned.REMEMBERED replication.full_sync.*
         keyspace.segments.checkpoint_form.PLAIN_BYTES keyspace.segments.store.PAGED_BYTES""",

@@ -25,7 +25,7 @@ class Writer(Worker):
 
 
 class Consumer(Writer):
-    """Its user has the rule use-reserve, except with the feature `guess`."""
+    """Its user has the rule use-reserve."""
 
     def greeting(self) -> list:
         return [f"HELLO {self.resp} AUTH worker secret", *super().greeting()[1:]]

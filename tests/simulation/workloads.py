@@ -305,14 +305,6 @@ WORKLOADS = {
         marks="query|shards|range of slots|owner of its slot",
     ),
 }
-# Its reserve is several times the slack of the checks in room.py.
-WORKLOADS["guessed-workers"] = replace(
-    WORKLOADS["full-queues"],
-    features="log hot-memory scripts transactions tiny maxdisk guess",
-    without="flushes bulk flood save-points events maxmemory",
-    settings="hot-memory=40000; maxdisk=160000; maxmemory-policy=noeviction; rdbcompression=yes|no",
-    clients="Writer Consumer Producer",
-)
 WORKLOADS["repairs"] = replace(
     WORKLOADS["pages"],
     installations="single",

@@ -63,7 +63,7 @@ INTERPRETED = """
 #: All functions of these modules are hot: the profile lacks the replica, cluster, restart, slow reader or plain text
 #: that they need.
 ALL_HOT = """
-    dispatch.calls dispatch.guess.* persistence.checkpoints.refusals persistence.checkpoints.figures
+    dispatch.calls persistence.checkpoints.refusals persistence.checkpoints.figures
     persistence.checkpoints.policy persistence.checkpoints.free_space
     dispatch.clients.reply_barrier dispatch.routing formats.module_items formats.rdb_primitives keyspace.slots
     dispatch.postponing.* modules.search.index.scope modules.search.index.waiting_vectors replication.* server.*

@@ -161,8 +161,6 @@ class Members:
         self._installs[connection] = greeting.install
         if not greeting.is_returning:  # else its keywords may still follow
             self._reactor.callFromThread(self._check_policy)  # without waiting, since a script may keep the reactor
-        if greeting.has_workers:
-            self._secret_ports.expect_workers()
         with self._news_lock:
             welcome = self._present_welcome()
             for other in [each for each, known in self._known_secrets.items() if known != welcome.secrets]:

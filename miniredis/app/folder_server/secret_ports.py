@@ -31,10 +31,6 @@ class SecretPorts:
         self._server.add_port(lambda sessions: listen_tcp(self._reactor, sessions, listening, 0))
         self._server.log("notice", f"Ready to accept connections of db.tcp_url on port {number}")
 
-    def expect_workers(self) -> None:
-        """Only clients of `db.worker_url` get the reserve from now on.  Any thread may call this."""
-        self._server.engine.acl.has_worker_url = True
-
     def serve_console(self, number: int, secret: str) -> tuple[int, Callable[[], None]]:
         """Return the number of the port, which the system chooses for 0, and the function that closes it."""
         try:

@@ -244,7 +244,6 @@ def lset(ctx: Context, argv: list[bytes]) -> object:
     summary="Inserts an element before or after another element of a list.",
     syntax="key <BEFORE | AFTER> pivot element",
     reply="int",
-    footprint=Footprint(pushes=True),
 )
 def linsert(ctx: Context, argv: list[bytes]) -> object:
     where = argv[2].lower()

@@ -110,10 +110,6 @@ class AccessControl(Rule):
         self.port_secrets: dict[bytes, bytes] = {}
         #: In the server of a folder, what `db.worker_url` appends to the default user's password; otherwise empty.
         self.worker_suffix = b""
-        #: Set once that URL is in use.
-        self.has_worker_url = False
-        #: Whether any user has the rule use-reserve; None after a change of users.
-        self._has_worker_user: bool | None = None
         #: Called with the name of a user that has lost a password or the rule nopass, or was disabled or deleted.
         self.on_revoked: list[Callable[[bytes], None]] = []
         #: The IDs of other nodes' sessions that needed no proof, since their user may do everything.
@@ -129,12 +125,6 @@ class AccessControl(Rule):
         user = User(DEFAULT, self._commands, all_channels=True)
         apply_rules(user, EVERYTHING, all_channels=True)
         return user
-
-    def has_workers(self) -> bool:
-        """Whether the operator has said who may use the reserve."""
-        if self._has_worker_user is None:
-            self._has_worker_user = any(user.uses_reserve for user in self.users.values())
-        return self._has_worker_user or self.has_worker_url
 
     # -- authentication
 
@@ -180,7 +170,7 @@ class AccessControl(Rule):
             return self._authenticate(session, name, password)
         if not self._authenticate(session, name, password[: -len(suffix)]):
             return False
-        session.has_worker_url = self.has_worker_url = True
+        session.has_worker_url = True
         return True
 
     def _authenticate(self, session: Session, name: bytes, password: bytes) -> bool:
@@ -340,7 +330,7 @@ class AccessControl(Rule):
         apply_rules(changed, words, self.all_channels, self.roles)
         if self.objection is not None and (objection := self.objection(self.users | {name: changed})):
             raise RuleError(b"", objection.encode())
-        self._has_worker_user = self._is_unstored = None
+        self._is_unstored = None
         if known is None:
             self.users[name] = changed
         else:
@@ -398,7 +388,7 @@ class AccessControl(Rule):
         user = self.users.pop(name, None)
         if user is None:
             return False
-        self._has_worker_user = self._is_unstored = None
+        self._is_unstored = None
         self._password_files.pop(name, None)
         for session in list(self._clients.sessions.values()):
             if session.user is user:
@@ -550,7 +540,6 @@ class AccessControl(Rule):
     def load_lines(self, lines: list[list[bytes]]) -> None:
         """Apply the `user` lines of a configuration file, each a name and its rules.  Raises `AclError`."""
         seen: set[bytes] = set()
-        self._has_worker_user = None
         for at, words in enumerate(lines):
             name = words[0]
             if has_blanks(name):
@@ -644,7 +633,6 @@ class AccessControl(Rule):
 
     def _replace_users(self, loaded: dict[bytes, User]) -> None:
         """Replace all users.  Clients keep their user by name; clients of deleted users are disconnected."""
-        self._has_worker_user = None
         for name in list(self.users):
             if name not in loaded:
                 self.delete_user(name)

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from miniredis.commands.declaration import WRITE, Command
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.admission import Admission
-from miniredis.dispatch.calls import Call, calls_of, has_key_flags
+from miniredis.dispatch.calls import Call, calls_of, has_key_flag
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import WaitingClients
 from miniredis.dispatch.gates import GATE_HELD_KEYS
@@ -80,7 +80,7 @@ class HeldKeys(Rule):
         return self._queue if any(self._touches(call, databases) for call in calls_of(session, command, argv)) else None
 
     def _touches(self, call: Call, databases: list[Database]) -> bool:
-        if not call.may_write() and not has_key_flags(call.command, "update"):  # CF.COMPACT is declared as a read
+        if not call.may_write() and not has_key_flag(call.command, "update"):  # CF.COMPACT is declared as a read
             return False
         if call.command.footprint.writes_other_keys or (call.command.flags & WRITE and not call.command.key_specs):
             return True

@@ -23,16 +23,14 @@ Nothing is refused below a limit.  Beyond it lies a *reserve* for the workers of
     maxdisk                      an eighth more
     maxmemory with hot-memory    an eighth more; without hot-memory there is none, as in Redis
     the disk                     the last free space, since nothing lies beyond it
-
-Each request has a *share* of the reserve, in eighths.  A request whose share is used up may add no data.
 """
 
 from __future__ import annotations
 
 from enum import Enum, auto
+from math import inf
 from typing import Final
 
-from miniredis.dispatch.memory_limit import NO_CLAIM, WHOLE_RESERVE
 from miniredis.keyspace.segments import merging
 from miniredis.keyspace.segments.folding import Folding
 from miniredis.persistence.checkpoints.figures import Figures
@@ -107,18 +105,18 @@ class Limit(Enum):
 class Verdict:
     """Whether one request may add data."""
 
-    def __init__(self, share: int, limit: Limit, size: int, excess: int, is_disk_short: bool) -> None:
-        self.share: Final = share
+    def __init__(self, is_worker: bool, limit: Limit, size: int, excess: int, is_disk_short: bool) -> None:
+        self.is_worker: Final = is_worker
         #: The limit that stops the request, unless eviction makes room.
         self.limit: Final = limit
         #: The size of the limit whose reserve is used most, and the bytes beyond that limit.
         self.size: Final = size
         self.excess: Final = excess
-        #: Whether the request lacks a share of the last free space of the disk.
+        #: Whether the request is refused because the last free space of the disk is for workers.
         self.is_disk_short: Final = is_disk_short
 
 
-ADMITTED: Final = Verdict(NO_CLAIM, Limit.NONE, size=0, excess=0, is_disk_short=False)
+ADMITTED: Final = Verdict(is_worker=False, limit=Limit.NONE, size=0, excess=0, is_disk_short=False)
 
 
 def has_limits(now: Figures) -> bool:
@@ -402,9 +400,9 @@ def is_failure_lasting(now: Figures) -> bool:
 # -- refusals
 
 
-def _eighths(used: int, reserve: int) -> int:
-    """The share that a request needs when `used` bytes of a reserve are taken; more than any share beyond it."""
-    return 0 if used <= 0 else min(-(-used * WHOLE_RESERVE // max(reserve, 1)), WHOLE_RESERVE + 1)
+def _reserve_used(excess: int, limit: int) -> float:
+    """The part of a limit's reserve that this excess takes: 0 within the limit, and above 1 beyond the reserve."""
+    return max(excess, 0) / max(limit // RESERVE_PART, 1)
 
 
 def has_reserve(now: Figures) -> bool:
@@ -413,30 +411,29 @@ def has_reserve(now: Figures) -> bool:
 
 
 def is_in_last_space(now: Figures) -> bool:
-    """Whether a write of a client needs a share of the last free space of the disk."""
+    """Whether a write of a client needs the last free space of the disk."""
     return not now.is_passive and not now.is_replica and is_disk_short(now)
 
 
-def verdict(now: Figures, share: int) -> Verdict:
-    """Whether a request may add data.  `share`: the eighths of the reserve that it may use, or NO_CLAIM."""
+def verdict(now: Figures, is_worker: bool) -> Verdict:
+    """Whether a request may add data."""
     memory, disk = memory_excess(now), disk_excess(now)
-    of_memory = _eighths(memory, now.maxmemory // RESERVE_PART) if has_reserve(now) else WHOLE_RESERVE + 1
-    of_disk = _eighths(disk, now.maxdisk // RESERVE_PART)
-    of_space = min(_eighths(disk_shortage(now), _workers_bytes(now)), WHOLE_RESERVE) if is_in_last_space(now) else 0
-    is_stopped, is_short = max(of_memory, of_disk) > max(share, 0), share != NO_CLAIM and of_space > share
+    of_memory = _reserve_used(memory, now.maxmemory) if has_reserve(now) else inf
+    of_disk = _reserve_used(disk, now.maxdisk)
+    is_stopped, is_short = max(of_memory, of_disk) > int(is_worker), not is_worker and is_in_last_space(now)
     if of_disk >= of_memory and of_disk > 0:
-        return Verdict(share, Limit.MAXDISK if is_stopped else Limit.NONE, now.maxdisk, disk, is_short)
-    return Verdict(share, Limit.MAXMEMORY if is_stopped else Limit.NONE, now.maxmemory, memory, is_short)
+        return Verdict(is_worker, Limit.MAXDISK if is_stopped else Limit.NONE, now.maxdisk, disk, is_short)
+    return Verdict(is_worker, Limit.MAXMEMORY if is_stopped else Limit.NONE, now.maxmemory, memory, is_short)
 
 
 def is_reserve_used_up(now: Figures) -> bool:
     """Whether maxmemory or maxdisk stops even the workers."""
-    return verdict(now, WHOLE_RESERVE).limit is not Limit.NONE
+    return verdict(now, is_worker=True).limit is not Limit.NONE
 
 
-def fits_maxmemory(size: int, maxmemory: int, share: int) -> bool:
+def fits_maxmemory(size: int, maxmemory: int, is_worker: bool) -> bool:
     """Whether one value of this size may be in memory."""
-    return _eighths(size - maxmemory, maxmemory // RESERVE_PART) <= max(share, 0)
+    return _reserve_used(size - maxmemory, maxmemory) <= int(is_worker)
 
 
 def fits_disk(now: Figures, request_bytes: int) -> bool:

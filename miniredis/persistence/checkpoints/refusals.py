@@ -1,10 +1,9 @@
 """Refuses the writes for which policy.py finds no room.
 
-A user with the rule `use-reserve` has the whole reserve as its share, and other users have none.  Only while no user
-has that rule does dispatch/guess choose the share.
+Only *workers* may use the reserve: the clients of a user with the rule `use-reserve`, and those of `db.worker_url`.
 
-A request whose share is used up may add no data.  It may still move data, as LMOVE does.  As in Redis, a script is
-stopped only at its first write, and so can *overdraw*.  Its next call is then refused before it begins.
+A request without room may add no data.  It may still move data, as LMOVE does.  As in Redis, a script is stopped only
+at its first write, and so can *overdraw*.  Its next call is then refused before it begins.
 """
 
 from __future__ import annotations
@@ -12,12 +11,11 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, WRITE, Command
-from miniredis.dispatch.calls import Call, calls_of, has_key_flags, script_id
+from miniredis.dispatch.calls import Call, calls_of, has_key_flag, script_id
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
-from miniredis.dispatch.guess.requests import Guess
-from miniredis.dispatch.memory_limit import ANY_BYTES, DATA_LIMIT_ON_DISK, NO_CLAIM, WHOLE_RESERVE, Refusals
+from miniredis.dispatch.memory_limit import ANY_BYTES, DATA_LIMIT_ON_DISK, Refusals
 from miniredis.formats import lzf
 from miniredis.formats.rdb_file import shown_key
 from miniredis.keyspace.segments.key_list import weight_at
@@ -54,14 +52,13 @@ STORING_GROUPS: Final = ("list", "hash", "stream")
 
 def is_move(command: Command) -> bool:
     """Whether a command adds only what it takes from another key, as LMOVE does."""
-    return command.flags & DENYOOM != 0 and has_key_flags(command, "delete")
+    return command.flags & DENYOOM != 0 and has_key_flag(command, "delete")
 
 
 class SegmentRefusals(Refusals):
     def __init__(self, engine: Engine, room: Room) -> None:
         self._engine = engine
         self._room = room
-        self._guess = Guess(engine.clients)
         #: The verdict on the running request.  A script or a module asks for it when it writes.
         self._verdict: Verdict = ADMITTED
         #: For each script that has overdrawn, by `script_id`: the least excess at its later calls.
@@ -71,12 +68,8 @@ class SegmentRefusals(Refusals):
 
     # -- the running request
 
-    def _share_of(self, session: Session, calls: list[Call], is_short: bool) -> int:
-        if not self._room.is_limited() or session.is_replaying:
-            return NO_CLAIM
-        if self._engine.acl.has_workers():
-            return WHOLE_RESERVE if session.uses_reserve() else 0
-        return self._guess.share_of(session, calls, is_short, is_inner=False)
+    def _is_worker(self, session: Session) -> bool:
+        return self._room.is_limited() and (session.is_replaying or session.uses_reserve())
 
     def _has_reserve(self) -> bool:
         return policy.has_reserve(self._room.figures)
@@ -107,7 +100,7 @@ class SegmentRefusals(Refusals):
 
     def check_limits(self, session: Session, command: Command, argv: list[bytes]) -> None:
         """Refuse a command early, in Redis's order of checks, if `admit` would refuse it in any case."""
-        self._verdict = policy.verdict(self._room.figures, self._share_of(session, [], is_short=True))
+        self._verdict = policy.verdict(self._room.figures, self._is_worker(session))
         flags = self._engine.admission.flags_to_check(session, command, argv)
         if flags & DENYOOM and self.is_at_limit() and not self.lets_pass(command):
             raise self.refusal(self._error_of(self._verdict.limit))
@@ -115,9 +108,6 @@ class SegmentRefusals(Refusals):
     def admit(self, session: Session, command: Command, argv: list[bytes]) -> None:
         engine, room = self._engine, self._room
         if engine.delivery.nesting > 0:
-            if room.is_limited() and not engine.acl.has_workers():
-                calls = [Call(command, argv, session.context.db)]
-                self._guess.share_of(session, calls, is_short=False, is_inner=True)
             return
         is_limited = room.is_limited() and not session.is_replaying
         is_short = engine.memory_limit.was_full or room.takes_no_data()
@@ -127,9 +117,8 @@ class SegmentRefusals(Refusals):
             if not is_limited:
                 return  # the usual case of a server with checkpoints and no limits
         calls = calls_of(session, command, argv)
-        share = self._share_of(session, calls, is_short)
         if is_short:
-            self._verdict = policy.verdict(room.update_if_changed(), share)
+            self._verdict = policy.verdict(room.update_if_changed(), self._is_worker(session))
             self._check(calls, is_block=command.name == b"exec")
         elif self._overdrafts:
             self._overdrafts = {}
@@ -167,7 +156,7 @@ class SegmentRefusals(Refusals):
         verdict = self._verdict
         least = self._overdrafts[script] = min(self._overdrafts[script], verdict.excess)
         has_grown = verdict.excess - least > verdict.size // OVERDRAFT_PART
-        return verdict.share < WHOLE_RESERVE or has_grown or _size_of(call.argv[2:]) > OVERDRAFT_BYTES
+        return not verdict.is_worker or has_grown or _size_of(call.argv[2:]) > OVERDRAFT_BYTES
 
     def _count(self, calls: list[Call]) -> None:
         size = 0
@@ -198,7 +187,7 @@ class SegmentRefusals(Refusals):
         if command.has_one_key and command.footprint.reads_value(argv):
             address = table.address(argv[1])
             size += table.memory_of(argv[1]) if address is None else int(weight_at(address, LOCATION))
-        if size > maxmemory and not policy.fits_maxmemory(size, maxmemory, self._share_of(session, [], is_short=True)):
+        if size > maxmemory and not policy.fits_maxmemory(size, maxmemory, self._is_worker(session)):
             if size > sum([len(word) for word in argv]):
                 cause = f"Commands that add to the key {shown_key(argv[1])} are refused: its value > 'maxmemory'."
                 self._engine.problems.enter(DATA_LIMIT_ON_DISK, "", cause)

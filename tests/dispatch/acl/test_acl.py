@@ -415,13 +415,13 @@ def test_use_reserve_is_shown_stored_and_loaded() -> None:
     assert admin.call(b"ACL", b"GETUSER", b"u").startswith(b"*12\r\n$5\r\nflags\r\n" + flags)
     assert admin.call(b"ACL", b"LIST").count(b"use-reserve") == 1
     restarted = MemoryServer(with_lines(*map(b" ".join, acl.config_lines()))).engine.acl
-    assert restarted.has_workers() and restarted.describe() == acl.describe()
+    assert restarted.users[b"u"].uses_reserve and restarted.describe() == acl.describe()
     acl.read_file, acl.write_file = lambda: saved[0], saved.append
     assert admin.call(b"ACL", b"SAVE") == b"+OK\r\n"
     for rule in (b"no-reserve", b"reset"):
         set_user(server, rule)
-        assert not acl.has_workers() and b"reserve" not in admin.call(b"ACL", b"LIST")
-        assert admin.call(b"ACL", b"LOAD") == b"+OK\r\n" and acl.has_workers()
+        assert not acl.users[b"u"].uses_reserve and b"reserve" not in admin.call(b"ACL", b"LIST")
+        assert admin.call(b"ACL", b"LOAD") == b"+OK\r\n" and acl.users[b"u"].uses_reserve
     assert admin.call(b"ACL", b"SETUSER", b"u", b"(use-reserve)").startswith(b"-ERR")
 
 

@@ -83,7 +83,6 @@ def test_writers_wait_while_a_slow_checkpoint_lets_the_log_grow(folder, monkeypa
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("has_worker", [False, True])
 @pytest.mark.parametrize(
     ("options", "size_of"),
     [
@@ -92,10 +91,5 @@ def test_writers_wait_while_a_slow_checkpoint_lets_the_log_grow(folder, monkeypa
     ],
     ids=["planned", "half of the plan"],
 )
-def test_changes_and_waste_make_way_before_a_write_is_refused(folder, monkeypatch, options, size_of, has_worker):
-    def load(server):
-        if has_worker and not server.engine.acl.has_workers():
-            return "ACL SETUSER worker on >secret ~* +@all use-reserve"
-        return overwrites(server)
-
-    run_on_disk(folder, monkeypatch, load, options, size_of)
+def test_changes_and_waste_make_way_before_a_write_is_refused(folder, monkeypatch, options, size_of):
+    run_on_disk(folder, monkeypatch, overwrites, options, size_of)

@@ -254,22 +254,21 @@ QUEUES = {
 
 
 @pytest.mark.parametrize(
-    ("queue", "limit", "by"),
+    ("queue", "limit"),
     [
-        ("list", "disk", "guess"),
-        ("list", "maxdisk", "guess"),
-        ("keys", "disk", "guess"),
-        ("script", "maxmemory", "guess"),
-        ("schedule", "disk", "rule"),
-        ("schedule of scripts", "maxdisk", "rule"),
+        ("list", "disk"),
+        ("list", "maxdisk"),
+        ("keys", "disk"),
+        ("script", "maxmemory"),
+        ("schedule", "disk"),
+        ("schedule of scripts", "maxdisk"),
     ],
 )
-def test_a_full_queue_is_worked_off_while_its_producer_keeps_trying(begin, tmp_path, queue, limit, by):
+def test_a_full_queue_is_worked_off_while_its_producer_keeps_trying(begin, tmp_path, queue, limit):
     disk, (put, take) = SmallDisk(tmp_path), QUEUES[queue]
     server = begin(disk=disk, **PLAIN, **({} if limit == "disk" else {limit: "3mb"}))
     disk.room = 6 * MB if limit == "disk" else 0
-    if by == "rule":
-        name_workers(server)
+    name_workers(server)
     names, waiting = (b"job%d" % number for number in count()), []
 
     def try_to_put():
@@ -288,7 +287,7 @@ def test_a_full_queue_is_worked_off_while_its_producer_keeps_trying(begin, tmp_p
     for number in count():
         if not waiting:
             break
-        worker = worker_of(server) if by == "rule" else server.client()
+        worker = worker_of(server)
         assert b"OOM" not in send(server, worker, take(waiting.pop(0)))
         worker.disconnect()
         if number < 20:
@@ -365,71 +364,16 @@ def test_other_files_leave_room_for_the_log(begin, tmp_path, writer):
     assert server.said("No space left") and disk.least > 60_000
 
 
-def test_workers_add_jobs_while_the_producer_is_refused(begin):
-    server = begin(maxdisk="3mb", **PLAIN)
-    producer, worker, helper = server.client(), server.client(), server.client()
-
-    def puts(client, key=b"jobs"):
-        return b"OOM" not in send(server, client, [[b"LPUSH", key, VALUE]])
-
-    while puts(producer):
-        server.poll(0.01)
-    assert b"OOM" not in send(server, worker, [[b"RPOP", b"jobs"], [b"SET", b"held", VALUE * 3]])
-    for _ in range(5):  # each fails, and a further connection retries it
-        send(server, worker, [[b"RPOP", b"jobs"]])
-        assert not puts(producer) and puts(helper)
-    assert all(puts(worker) for _ in range(4))  # delayed jobs are due
-    assert not puts(producer, b"new") and puts(helper, b"result")
-    assert not all(puts(worker) for _ in range(14))
-    assert figure(server, "disk_data_bytes") < 3 * MB * 35 / 32 + len(VALUE)
-
-
-def test_producers_that_connect_again_leave_room_for_retries(begin):
-    server = begin(maxdisk="3mb", **PLAIN)
-    while b"OOM" not in send(server, server.client(), [[b"LPUSH", b"jobs", VALUE]]):
-        server.poll(0.01)
-    send(server, server.client(), [[b"RPOP", b"jobs"]])
-    assert b"OOM" not in send(server, server.client(), [[b"SET", b"taken", VALUE * 2]])
-    assert b"OOM" not in send(server, server.client(), [[b"LPUSH", b"jobs", VALUE]])
-
-
-@pytest.mark.parametrize("is_taken_early", [False, True])
-def test_a_retry_on_a_new_connection_passes_producers_that_connect_again(begin, is_taken_early):
-    server, numbers = begin(maxdisk="1mb", **PLAIN), count()
-
-    def puts(number):
-        job = b'%b "id": "%032x", "reply_to": "%b"' % (VALUE[:7000], number, b"%dab" % (number % 2) * 10)
-        server.poll(0.01)
-        return b"OOM" not in send(server, server.client(), [[b"LPUSH", b"jobs", job]])
-
-    def fills():
-        return len(list(takewhile(puts, numbers)))
-
-    def take():
-        reply = send(server, server.client(), [[b"BRPOP", b"jobs", b"1"]])
-        return int(reply.rpartition(b'"id": "')[2][:32], 16)
-
-    assert puts(next(numbers)) and puts(next(numbers))
-    taken = [take()] if is_taken_early else []
-    assert fills() + fills() > 100 and not any(puts(next(numbers)) for _ in range(10))
-    for _ in range(8):
-        taken.append(take())
-        fills()
-        assert puts(job := taken.pop(0)) and not puts(job)
-    assert figure(server, "disk_data_bytes") < MB + (10 if is_taken_early else 6) * 7000
-
-
-@pytest.mark.parametrize("keys", [0, 1500])
-def test_a_broker_that_begins_with_a_heartbeat_consumes_in_the_reserve_after_a_restart(begin, keys):
+def test_a_broker_that_begins_with_a_heartbeat_consumes_in_the_reserve_after_a_restart(begin):
     client = (server := begin(**PLAIN)).client()
-    send(server, client, [[b"SET", b"other%d" % number, b"1"] for number in range(keys)])
     for number in range(30):
         send(server, client, QUEUES["script"][0](b"job%d" % number))
     server.checkpoint()
     server = begin("copy", maxdisk=str(figure(server, "disk_data_bytes") * 15 // 16), **PLAIN)
     assert b"OOM" in send(server, server.client(), QUEUES["script"][0](b"late"))
     assert run(server, "HLEN texts") == b":30\r\n"
-    client = server.client()
+    name_workers(server)
+    client = worker_of(server)
     assert [send(server, client, QUEUES["script"][1](b"")) for _ in range(30)] == [b":1\r\n"] * 30
 
 
@@ -447,8 +391,8 @@ def test_on_a_full_disk_only_a_function_that_begins_by_taking_runs(begin):
 
 
 def test_a_worker_passes_on_delayed_jobs_although_their_hash_has_reached_maxmemory(begin):
-    server = begin(maxmemory="3mb", **PLAIN)
-    producer, worker = server.client(), server.client()
+    name_workers(server := begin(maxmemory="3mb", **PLAIN))
+    producer, worker = server.client(), worker_of(server)
 
     def put(client, name):
         return send(server, client, [[b"EVAL", BROKER, b"0", b"put", name, VALUE]])
@@ -456,16 +400,7 @@ def test_a_worker_passes_on_delayed_jobs_although_their_hash_has_reached_maxmemo
     assert 140 < len([*takewhile(lambda number: b"OOM" not in put(producer, b"j%d" % number), range(300))]) < 160
     assert send(server, worker, [[b"LPOP", b"jobs"]]).startswith(b"$")
     assert not any(b"OOM" in put(worker, b"d%d" % number) for number in range(10))
-    assert b"OOM" in [put(producer, b"m1") for _ in range(4)][-1]
-
-
-def test_a_producer_whose_script_tidies_up_now_and_then_stays_a_producer(begin):
-    client = (server := begin(maxdisk="1mb", **PLAIN)).client()
-    put, tidy = [b"RPUSH", b"jobs", VALUE], [b"EVAL", CALL, b"0", b"ZREM", b"alive", b"dead"]
-    run(server, "ZADD alive 1 dead 2 living")
-    while b"OOM" not in send(server, client, [put, put, put, put])[:9]:
-        pass
-    assert all(b"OOM" in send(server, client, [tidy, tidy, tidy, put]) for _ in range(5))
+    assert b"OOM" in put(producer, b"m1")
 
 
 def test_a_refused_transaction_leaves_its_scripts_in_the_cache(begin):
@@ -513,8 +448,8 @@ def test_a_script_that_only_seems_to_consume_is_stopped_near_the_limit(begin):
 
 
 def test_a_script_that_consumes_stores_no_large_value_at_the_limit(begin):
-    client = (server := begin(maxdisk="100kb", **PLAIN)).client()
-    client.run("RPUSH jobs a b c d")
+    name_workers(server := begin(maxdisk="100kb", **PLAIN))
+    (client := worker_of(server)).run("RPUSH jobs a b c d")
     client.call(b"MSET", *[word for number in range(6) for word in (b"%d" % number, VALUE)])
     script = b"redis.call('LPOP', 'jobs') return redis.call('SET', 'result', ARGV[1])"
     replies = [send(server, client, [[b"EVAL", script, b"0", value]]) for value in (VALUE, VALUE, b"12")]
@@ -717,15 +652,6 @@ def test_a_server_without_queues_stops_at_its_limit(begin):
     assert MB < figure(server, "disk_data_bytes") < MB + 2 * len(VALUE)
 
 
-def test_until_a_worker_is_seen_each_connection_can_only_register(begin):
-    run(server := begin(maxdisk="1mb", **PLAIN), "RPUSH jobs 1")
-    fill(server, server.client())
-    client = server.client()
-    replies = [send(server, client, [[b"SADD", b"workers", b"%d" % number]]) for number in range(200)]
-    assert replies[0] == b":1\r\n" and replies[-1].startswith(b"-OOM")
-    assert figure(server, "disk_data_bytes") < MB + 3 * len(VALUE)
-
-
 @pytest.mark.parametrize("way", WAYS)
 def test_only_users_with_the_rule_write_beyond_the_limit(begin, way):
     other = extend(server := begin(maxdisk="1mb", enable_module_command="yes", **PLAIN))
@@ -733,7 +659,7 @@ def test_only_users_with_the_rule_write_beyond_the_limit(begin, way):
     run(server, "RPUSH jobs 1 2")
     fill(server, other)
     worker, requests = worker_of(server), WAYS[way]([b"SET", b"small", b"1"])
-    assert other.run("LPOP jobs") == b"$1\r\n1\r\n"  # the guess would now take it for a worker
+    assert other.run("LPOP jobs") == b"$1\r\n1\r\n"
     assert b"OOM" not in send(server, worker, requests) and b"OOM" in send(server, other, requests)
     assert fill(server, worker).startswith(b"-OOM") and b"OOM" in send(server, worker, requests)
     assert MB * 9 / 8 < figure(server, "disk_data_bytes") < MB * 9 / 8 + 2 * len(VALUE)
@@ -765,14 +691,12 @@ def test_a_value_that_is_larger_in_memory_than_on_disk_takes_no_reserve_when_it_
         assert figure(server, "disk_data_bytes") < before + 20_000
 
 
-@pytest.mark.parametrize("line", ["ACL SETUSER worker no-reserve", "ACL SETUSER worker reset", "ACL DELUSER worker"])
-def test_the_guess_returns_when_no_user_has_the_rule(begin, line):
-    name_workers(server := begin(maxdisk="200kb", **PLAIN))
-    run(server, "RPUSH jobs 1")
+def test_a_client_that_takes_jobs_gets_no_reserve_although_no_user_has_the_rule(begin):
+    client = (server := begin(maxdisk="200kb", **PLAIN)).client()
+    assert client.run("RPUSH jobs 1 2") == b":2\r\n"
     fill(server, server.client())
-    assert run(server, "SET registered 1").startswith(b"-OOM")
-    run(server, line)
-    assert run(server, "SET registered 1") == OK
+    assert client.run("LPOP jobs") == b"$1\r\n1\r\n" and client.run("SET taken 1").startswith(b"-OOM")
+    assert listed(server) == ["data_limit"] and b"use-reserve, or db.worker_url" in run(server, "INFO problems")
 
 
 def test_without_hot_memory_maxmemory_has_no_reserve(begin):

@@ -5,7 +5,6 @@ from random import Random
 
 import pytest
 
-from miniredis.dispatch.memory_limit import NO_CLAIM, WHOLE_RESERVE
 from miniredis.persistence.checkpoints import policy
 from miniredis.persistence.checkpoints.figures import Figures, Upkeep
 from miniredis.persistence.checkpoints.policy import Limit, Wait
@@ -17,6 +16,8 @@ SIZES = [*MEMORY, *CHANGES, "maxdisk", "on_disk", "doubt"]
 FLAGS = ["may_evict", "is_replica", "is_passive", "is_largest_cold", "is_reserve_spent", "is_stuck"]
 UPKEEP = {each.name: each.default for each in fields(Upkeep)}
 IDLE = dict.fromkeys(SIZES, 0) | dict.fromkeys(FLAGS, False) | {"free": 1 << 20, "min_log": 64, "segment_size": 4}
+#: The values of `is_worker`.
+PRODUCER, WORKER = False, True
 #: 100 MB of data without waste.
 DATA = {"on_disk": 100, "data": 100, "segments": 100}
 SPILLED = {"hot_memory": 40, "are_merges_behind": True, "has_uncommitted": True}
@@ -121,46 +122,41 @@ def test_merges_keep_dead_records_within_what_patches_leave_of_the_bound(given, 
 
 
 @pytest.mark.parametrize(
-    ("given", "least_share", "limit"),
+    ("given", "refused", "limit"),
     [
-        ({"maxdisk": 100}, 0, Limit.NONE),
-        ({"maxdisk": 99}, 1, Limit.MAXDISK),
-        ({"maxdisk": 89}, 8, Limit.MAXDISK),
-        ({"maxdisk": 88}, 9, Limit.MAXDISK),
-        ({"hot_memory": 8, "maxmemory": 64, "used": 60}, 4, Limit.MAXMEMORY),
-        ({"maxdisk": 999, "maxmemory": 64, "used": 65}, 9, Limit.MAXMEMORY),
-        ({"hot_memory": 8, "free": 24}, 0, Limit.NONE),
-        ({"hot_memory": 8, "free": 17}, 4, Limit.NONE),
-        ({"hot_memory": 8, "free": 0}, 8, Limit.NONE),
-        ({"hot_memory": 8, "free": 0, "is_replica": True}, 0, Limit.NONE),
+        ({"maxdisk": 100}, set(), Limit.NONE),
+        ({"maxdisk": 99}, {PRODUCER}, Limit.MAXDISK),
+        ({"maxdisk": 89}, {PRODUCER}, Limit.MAXDISK),
+        ({"maxdisk": 88}, {PRODUCER, WORKER}, Limit.MAXDISK),
+        ({"hot_memory": 8, "maxmemory": 64, "used": 60}, {PRODUCER}, Limit.MAXMEMORY),
+        ({"maxdisk": 999, "maxmemory": 64, "used": 65}, {PRODUCER, WORKER}, Limit.MAXMEMORY),
+        ({"hot_memory": 8, "free": 24}, set(), Limit.NONE),
+        ({"hot_memory": 8, "free": 17}, {PRODUCER}, Limit.NONE),
+        ({"hot_memory": 8, "free": 0}, {PRODUCER}, Limit.NONE),
+        ({"hot_memory": 8, "free": 0, "is_replica": True}, set(), Limit.NONE),
     ],
 )
-def test_the_share_of_the_reserve_that_a_write_needs(given, least_share, limit):
-    now = figures(**DATA | given)
-    assert [share for share in range(WHOLE_RESERVE + 1) if refuses(now, share)] == list(range(least_share))
-    assert policy.verdict(now, NO_CLAIM).limit is limit
+def test_who_may_add_data(given, refused, limit):
+    assert refused_clients(DATA | given) == refused
+    assert policy.verdict(figures(**DATA | given), PRODUCER).limit is limit
 
 
-def refuses(now, share):
-    verdict = policy.verdict(now, share)
-    return verdict.limit is not Limit.NONE or verdict.is_disk_short
-
-
-def refused_shares(given):
-    return {share for share in (NO_CLAIM, 0, 4, WHOLE_RESERVE) if refuses(figures(**given), share)}
+def refused_clients(given):
+    verdicts = [policy.verdict(figures(**given), client) for client in (PRODUCER, WORKER)]
+    return {each.is_worker for each in verdicts if each.limit is not Limit.NONE or each.is_disk_short}
 
 
 @pytest.mark.parametrize("name", ["free", "maxdisk", "maxmemory"])
 def test_more_room_never_refuses_more(name):
     for given in map(random_figures, range(300)):
-        assert refused_shares(given | {name: given[name] * 1.5}) <= refused_shares(given), given
+        assert refused_clients(given | {name: given[name] * 1.5}) <= refused_clients(given), given
 
 
 def test_waste_neither_evicts_nor_refuses():
     for given in map(random_figures, range(300)):
         clean = given | dict.fromkeys(["dead", "patches", "doubt"], 0) | {"segments": given["on_disk"]}
         assert policy.excess(figures(**given)) == policy.excess(figures(**clean)), given
-        assert refused_shares(given) == refused_shares(clean), given
+        assert refused_clients(given) == refused_clients(clean), given
 
 
 def test_each_wait_has_work_that_ends_it():
