@@ -20,12 +20,8 @@ Why the data is not in SQLite or LMDB.  From Python, a random read among a milli
 in LMDB, against 1 µs in the server's table.  Each change of a large value would also have to encode the whole value
 again.  Either store would also be a third copy beside the files that Redis reads.
 
-A process with another `/tmp` or an older miniredis cannot reach the server's usual socket.  After about half a second
-the server notices this, and also listens in the subfolder `.miniredis` until the last process has left.  On a file
-system with `noatime` the server does not notice an older miniredis, which then reports that it cannot reach the server.
-
-If the file `.miniredis/sockets-inside` exists, the server always listens in that subfolder.  A folder of release 0.3.0
-gets this file, so that its old `db.url` keeps working.
+A process with another `/tmp` cannot reach the server's usual socket.  After about half a second the server notices
+this, and also listens in the subfolder `.miniredis` until the last process has left.
 
 If your program is the first process of a container, the server becomes its child.  A server that has ended then stays a
 zombie process until the next server starts.

@@ -8,12 +8,14 @@ A process has one such connection without keywords, and one for each set of keyw
 
 If the refusal of a greeting with `overrides` begins with ALREADY_OPEN, the server stays while that connection lasts.
 The process may then give up the users' lock and send STEP_DOWN.  If nobody else has that lock, the server saves and
-ends.  A second `Welcome` has the reason if it does not.  Servers up to release 0.7 close the connection instead, and
-end if they have no users.
+ends.  A second `Welcome` has the reason if it does not.
 
 Both messages can carry the port of `tcp_port.py`.  If that port opens later, or a password changes, the server sends a
 further `Welcome`.  Nobody reads it, since forked processes share a connection and all must notice the news: each of
 them greets the server again.
+
+A server outlives an upgrade while it has users, so the two sides may be of different releases.  Fields that a side does
+not know are ignored.  A message without its field in REQUIRED_FIELDS is too old, and gets the refusal OLDER_SERVER.
 
 The messages are named tuples, since the import of `dataclasses` would delay the start of the server by 20 ms.
 """
@@ -36,8 +38,12 @@ from miniredis.operating_system import unpatched
 ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 MAX_MESSAGE_BYTES: Final = 1 << 20
 READ_BYTES: Final = 1 << 16
-#: The beginning of the refusal of keywords that a new server might accept.  It is the same in all releases.
+#: The beginning of the refusal of keywords that a new server might accept.  Processes test for these words.
 ALREADY_OPEN: Final = "it is already open"
+OLDER_SERVER: Final = (
+    "its server and this process are of releases of miniredis that are too far apart; "
+    "end all processes that have it open first"
+)
 #: The environment variable that passes the `Launch` to the server.  Other users could read arguments, but not this
 #: variable.
 LAUNCH_VARIABLE: Final = "MINIREDIS_LAUNCH"
@@ -58,11 +64,6 @@ class Launch(NamedTuple):
     """What a new server gets from the process that starts it."""
 
     directives: Directives
-    #: The descriptors of the listening Unix sockets, for clients and for this channel; empty to use loopback ports.
-    sockets: list[int]
-    #: Whether the server takes its lock and makes `sockets` itself.  A process of release 0.7 or older has done both
-    #: for the server, and passes the lock as standard input.  Such a process may start this code after an upgrade.
-    takes_lock: bool = False
     #: The `Sockets.outside` of the process, which its URL names; None to use loopback ports.
     outside: str | None = None
     #: Whether `directives` has the passwords of the previous server.
@@ -73,8 +74,8 @@ class Launch(NamedTuple):
     replacing: Directives = NO_DIRECTIVES
     #: The names in `directives` that only an unfinished `open` has given.
     unaccepted: Sequence[str] = ()
-    #: The password of an older server that shall be replaced.  Standard input is then a connection to that server.
-    older_password: str | None = None
+    #: Why no server starts for this process.  Only `decode` sets it.
+    refusal: str = ""
 
 
 class Greeting(NamedTuple):
@@ -94,8 +95,7 @@ class Greeting(NamedTuple):
     overrides: bool = False
     #: The `server_id` of the last welcome.  That server has applied the keywords already.
     server_id: str = ""
-    #: Whether the process accepts further welcomes and a copy of the TCP port.  Processes of release 0.6 and older do
-    #: not.
+    #: Whether the process accepts further welcomes and a copy of the TCP port on this connection.
     takes_news: bool = False
     tcp_port: int = 0
     tcp_secret: str = ""
@@ -104,12 +104,14 @@ class Greeting(NamedTuple):
     console_secret: str = ""
     #: The port for that console; 0 for any port.
     console_port: int = 0
-    #: Whether the process has handed out `db.worker_url`.
+    #: Whether the process has handed out `db.worker_url`.  Only a server of the previous release needs to know.
     has_workers: bool = False
+    #: Why the process is not served.  Only `decode` sets it.
+    refusal: str = ""
 
 
 class Welcome(NamedTuple):
-    #: Why the keywords cannot be used; empty if the process is accepted.
+    #: Why the process or its keywords are refused; empty if it is accepted.
     refusal: str = ""
     password: str = ""
     #: The loopback port for clients; 0 with a Unix socket.
@@ -118,19 +120,23 @@ class Welcome(NamedTuple):
     #: them.
     secrets: Directives = NO_DIRECTIVES
     #: Whether the server has written the backup that `Greeting.backup` asks for.  It is False, without a refusal, if
-    #: the server cannot see that file or is of release 0.4 or older.
+    #: the server cannot see that file.
     has_backed_up: bool = False
     #: A warning about what the server's installation lacks.  Each process logs it.
     warning: str = ""
-    #: An ID that differs for each server.  Empty for servers of release 0.6 and older.
+    #: An ID that differs for each server.
     server_id: str = ""
     tcp_port: int = 0
     tcp_secret: str = ""
     console_port: int = 0
-    #: Whether the server knows `db.worker_url`.  Servers of release 0.7 and older do not.
-    knows_workers: bool = False
+    #: Always True.  A process of the previous release reads it before it hands out `db.worker_url`.
+    knows_workers: bool = True
     #: Says which files of a closed folder have got other names.  Only the first greeting with `overrides` gets it.
     renaming: str = ""
+
+
+#: For each message, the newest field that all supported releases send.
+REQUIRED_FIELDS: Final = {Launch: "unaccepted", Greeting: "has_workers", Welcome: "renaming"}
 
 
 def encode(message: Launch | Greeting | Welcome) -> str:
@@ -138,10 +144,12 @@ def encode(message: Launch | Greeting | Welcome) -> str:
 
 
 def decode[Message: (Launch, Greeting, Welcome)](kind: type[Message], text: str | bytes) -> Message:
-    """Parse a message.  Fields of later versions are ignored.  Raises ValueError."""
+    """Parse a message.  Raises ValueError."""
     fields = json.loads(text)
     if not isinstance(fields, dict):
         raise ValueError("a message is an object")
+    if REQUIRED_FIELDS[kind] not in fields:
+        fields["refusal"] = OLDER_SERVER
     return kind(**{name: value for name, value in fields.items() if name in kind._fields})
 
 

@@ -37,8 +37,19 @@ class Greeter:
 
     def find_sockets(self) -> None:
         self.sockets = control.sockets_of(self._folder)
-        if self.sockets is not None:
-            self.sockets.keep_urls_of_0_3()
+
+    def probe(self) -> Welcome:
+        """The answer of a running server to a greeting that changes nothing; an empty one if no server runs.
+
+        A server applies keywords before it answers, so one that is too old must be found out first.  The greeting asks
+        for a backup to a path that is no file, which a server declines at once.
+        """
+        try:
+            return self._exchange(Greeting(backup=self._folder.path), None)[0]
+        except ConnectionError, FileNotFoundError:
+            return Welcome()
+        finally:
+            self.hang_up()
 
     def greet(
         self, greeting: Greeting, launch: Launch | None, port: TcpPort | None = None
@@ -52,9 +63,7 @@ class Greeter:
         for _ in range(MAX_GREETINGS):
             self.hang_up()
             with suppress(ConnectionError, FileNotFoundError):
-                self._connection, secret = control.connect(self._folder, self.sockets)
-                channel.send(self._connection, greeting._replace(secret=secret, install=ROOT), port)
-                return channel.receive_with_port(self._connection, Welcome)
+                return self._exchange(greeting, port)
             if launch is None:
                 raise OpenError(":memory:", DATA_LOST)
             if starts == MAX_SILENT_STARTS:
@@ -63,10 +72,15 @@ class Greeter:
                 starts, launch = starts + 1, launch._replace(knows_secrets=True)
         raise OpenError(self._folder.path, f"its server ends at the start; see {LOG_FILE}")
 
+    def _exchange(self, greeting: Greeting, port: TcpPort | None) -> tuple[Welcome, TcpPort | None]:
+        self._connection, secret = control.connect(self._folder, self.sockets)
+        channel.send(self._connection, greeting._replace(secret=secret, install=ROOT), port)
+        return channel.receive_with_port(self._connection, Welcome)
+
     def ask_to_step_down(self) -> Welcome | None:
         """Ask the server to step down after a refusal, as `channel.py` describes, and return its answer.
 
-        Returns None if the server was killed, or is of release 0.7 or older.
+        Returns None if the server was killed.
         """
         assert self._connection is not None
         with suppress(ConnectionError):

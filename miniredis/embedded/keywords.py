@@ -17,8 +17,7 @@ REFUSED: Final = {
 }
 
 #: An entry among the keywords that are kept for the next server.  Its first line has the names of the keywords with
-#: passwords, whose values are not stored, and its second their `check_digits`.  It is not a directive, so a server of
-#: an older version refuses to start instead of running without the passwords.
+#: passwords, whose values are not stored, and its second their `check_digits`.
 WITHHELD: Final = "withheld"
 #: The name under which `snapshot=False` is passed on and kept.  It is handled like a directive, but is not one.
 NO_SNAPSHOT: Final = "no-snapshot"

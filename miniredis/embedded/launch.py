@@ -7,7 +7,6 @@ holds either, so neither a fork nor a thread that gets no time can keep the next
 from __future__ import annotations
 
 import os
-import socket
 import sys
 from contextlib import closing
 from typing import Final
@@ -24,15 +23,14 @@ SERVER_MODULE: Final = "miniredis.app.folder_server"
 NOT_INHERITED: Final = ("PYTHONINSPECT", "PYTHONWARNINGS", "PYTHONDEVMODE", "PYTHONTRACEMALLOC", "PYTHONVERBOSE")
 
 
-def start_server(folder: Folder, launch: channel.Launch, older: socket.socket | None = None) -> bool:
+def start_server(folder: Folder, launch: channel.Launch) -> bool:
     """Start a server, and wait until it is ready, was killed, or has found another server.
 
-    Returns whether it got the server's lock.  `older` is a connection to a server that it shall replace.
-    Raises `OSError`, and `OpenError` if the server reports a failure.
+    Returns whether it got the server's lock.  Raises `OSError`, and `OpenError` if the server reports a failure.
     """
     arguments = [_interpreter(folder), "-P", "-m", SERVER_MODULE, folder.path]
     lines: list[bytes] = []
-    with closing(Orphan(arguments, _environment(launch), None if older is None else older.fileno())) as server:
+    with closing(Orphan(arguments, _environment(launch))) as server:
         for line in server.error_lines():
             lines.append(line.rstrip())
             if lines[-1] == channel.READY:

@@ -34,14 +34,11 @@ from miniredis.embedded.claims import Claims, Use
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.greeter import DATA_LOST, MAX_GREETINGS, Greeter
 from miniredis.embedded.keywords import WITHHELD
-from miniredis.embedded.launch import start_server
 from miniredis.embedded.sockets import CLIENTS, Sockets
 from miniredis.embedded.tcp_port import TcpPort, give_up_port, open_port
 from miniredis.embedded.threads import StepLock, warn_later
 from miniredis.embedded.users_lock import UsersLock
 from miniredis.embedded.watcher import Watcher
-
-OLDER_SERVER: Final = "its server is of an older release of miniredis; end all processes that have it open first"
 
 
 class State(Enum):
@@ -321,6 +318,7 @@ class Membership:
             self._become(State.CONNECTING)
             self._users_lock.enter(creates=self.purpose is Purpose.STORAGE)
             self._greeter.find_sockets()
+            self._demand(self._greeter.probe())
         else:
             self.folder.create()  # it checks the owner, the rights and the format
         self._joining = use
@@ -350,7 +348,6 @@ class Membership:
             # Start a server that saves the data.  The watcher had no time to do so if the kill came just before the
             # close.
             if self.purpose is Purpose.STORAGE and self.failure is None and self.folder.was_server_killed():
-                self._close_port()  # a server of any release can save
                 self._reconnect()
         self._claims.remove(use)
         return self.state
@@ -394,8 +391,6 @@ class Membership:
             self._reconnect()
         if (failure := self.failure) is not None:
             self.has_workers = False
-            if self.state is State.FAILED:
-                self._reconnect()  # an older server still serves the other URLs
             raise OpenError(failure.path, failure.cause)
 
     def _check_folder(self) -> None:
@@ -489,13 +484,9 @@ class Membership:
                 claim.connect(self._greeter.take())
             greeting = greeting._replace(linger_s=self._linger_s, takes_news=True, has_workers=self.has_workers)
             self._follow(*greet(greeting, self._launch(), self._tcp_port))
-            if self.has_workers and not self.welcome.knows_workers:
-                self._replace_older_server("db.worker_url")
-            elif self._tcp_port is None or self.welcome.tcp_port:
-                if not self._claims.unknown_to_server():
-                    return
-            elif not self.welcome.server_id:  # a newer server just does not know yet of the previous server's port
-                self._replace_older_server("db.tcp_url")
+            # A new server does not know of the previous server's port until a greeting carries it.
+            if (self._tcp_port is None or self.welcome.tcp_port) and not self._claims.unknown_to_server():
+                return
         raise OpenError(self.folder.path, f"its servers keep ending; see {LOG_FILE}")
 
     def _follow(self, welcome: Welcome, port: TcpPort | None) -> None:
@@ -522,12 +513,6 @@ class Membership:
                     return port
         return None
 
-    def _replace_older_server(self, needed: str) -> None:
-        if (launch := self._launch()) is None or self.sockets is None:
-            raise OpenError(self.folder.path, OLDER_SERVER)
-        if start_server(self.folder, launch._replace(older_password=self.welcome.password), older=self._connection):
-            warn_later(f"{self.folder.path}: {needed} needs a newer server, so the running one was replaced.")
-
     def _launch(self, use: Use | None = None, is_restart: bool = False) -> Launch | None:
         """The `Launch` for the next server; None if no server may start.  `use` is a use that has no claim yet."""
         if self._was_served and self.purpose is Purpose.MEMORY:  # an empty database would hide the loss
@@ -536,8 +521,6 @@ class Membership:
         accepted = {**self._inherited, **self._claims.keywords(), **self.welcome.secrets}
         return Launch(
             given | accepted,
-            sockets=[],
-            takes_lock=True,
             outside=None if self.sockets is None else self.sockets.outside,
             knows_secrets=self._was_served,
             overrides=use is not None and use.overrides,

@@ -3,12 +3,10 @@
 Tools that copy a folder fail on sockets, and the address of a socket has room for a short path only.  So each database
 has a private folder *outside*, below /tmp, and its processes connect through that.
 
-Some cannot: a container or a service may have its own /tmp, and older versions look only *inside*, in `.miniredis`.
-They find a symbolic link named `control.sock` there, and each attempt to connect changes its access time: they *knock*.
-The server then listens inside too, and so do the next servers until the last process has left.  A process whose outside
-folder has no sockets puts links to the inner ones there, so its URL stays the same.
-
-The URLs of release 0.3 lead inside, and programs may have stored them.  So its folders keep their sockets there.
+Some cannot: a container or a service may have its own /tmp, or none that it can write.  Such a process finds a symbolic
+link named `control.sock` *inside*, in `.miniredis`, and changes its access time: it *knocks*.  The server then listens
+inside too, and so do the next servers until the last process has left.  A process whose outside folder has no sockets
+puts links to the inner ones there, so its URL stays the same.
 """
 
 from __future__ import annotations
@@ -22,7 +20,7 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis import operating_system
-from miniredis.data_folder.folder import FORMAT_FILE, SYNCED_NOTE, Folder
+from miniredis.data_folder.folder import Folder
 from miniredis.operating_system import sharing
 
 CLIENTS: Final = "redis.sock"
@@ -34,13 +32,9 @@ NAMES: Final = (CLIENTS, CONTROL)
 SHORTCUT: Final = "inside"
 #: The name of the file inside, to which the link for knocks leads.
 NOTE: Final = "sockets.txt"
-#: The name of a file inside.  While it exists, the sockets are always inside.
-ALWAYS_INSIDE: Final = "sockets-inside"
 #: Matches the paths that every library takes from a URL unchanged.  They also leave room for the names above in the 104
 #: bytes of a socket's address on macOS.
 PLAIN_PATH: Final = re.compile(r"/[\w./-]{1,82}", re.ASCII)
-#: Matches the paths of `.miniredis` that release 0.3 used directly.  It reached any other path through a link.
-PLAIN_IN_0_3: Final = re.compile(r"[\w./-]{1,90}", re.ASCII)
 
 
 class Sockets:
@@ -73,12 +67,6 @@ class Sockets:
     def listen(self, inside: bool) -> list[socket.socket]:
         """Make the sockets, in the order of `NAMES`."""
         place = self.outside or self._folder.private
-        if os.path.exists(self._folder.file(ALWAYS_INSIDE)):
-            inside = True
-            if not PLAIN_IN_0_3.fullmatch(self._folder.private):
-                with suppress(OSError):
-                    sharing.make_private_folder(os.path.dirname(link := self._link_of_0_3()))
-                    os.symlink(self._folder.private, link)
         if self.outside:
             _make_private(self.outside)
             if inside:
@@ -117,8 +105,6 @@ class Sockets:
         """Remove the sockets and their links and notes, as far as possible.  Does not raise."""
         paths = [self._folder.file(name) for name in (*NAMES, NOTE)] if inside else []
         paths += [self.path(name) for name in (*NAMES, SHORTCUT)] if self.outside else []
-        if inside and os.path.exists(self._folder.file(ALWAYS_INSIDE)):
-            paths.append(self._link_of_0_3())
         for path in paths:
             with suppress(OSError):
                 os.unlink(path)
@@ -126,25 +112,6 @@ class Sockets:
             os.rmdir(self.outside)
 
     # -- for any process
-
-    def keep_urls_of_0_3(self) -> None:
-        """Keep the sockets inside if only release 0.3 has served the folder.
-
-        Later releases leave the file with their format, or other notes.
-        """
-        names = set(os.listdir(self._folder.private))
-        is_old = "server.lock" in names and not names & {FORMAT_FILE, SYNCED_NOTE, NOTE, ALWAYS_INSIDE, "serving"}
-        has_log = os.path.isdir(os.path.join(self._folder.path, "appendonlydir"))
-        # A server that is just starting has not written its notes yet.
-        if is_old and has_log and (self.are_inside() or not self._folder.has_server()):
-            with suppress(OSError):  # the disk is full
-                os.close(operating_system.open_file(self._folder.file(ALWAYS_INSIDE), os.O_WRONLY | os.O_CREAT, 0o600))
-
-    def _link_of_0_3(self) -> str:
-        from hashlib import blake2b  # seldom needed
-
-        name = blake2b(os.fsencode(self._folder.path), digest_size=12).hexdigest()
-        return os.path.join(sharing.folders_for_sockets()[0], name)
 
     def knock(self) -> None:
         """Knock, for a process that cannot connect.  Does not raise.

@@ -10,7 +10,7 @@ import os
 import signal
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from typing import Final
 
 from miniredis.operating_system import unpatched
@@ -34,10 +34,10 @@ class Orphan:
     process adopts orphans, the next start removes the zombie.
     """
 
-    def __init__(self, arguments: Sequence[str], environment: Mapping[str, str], standard_input: int | None) -> None:
+    def __init__(self, arguments: Sequence[str], environment: Mapping[str, str]) -> None:
         self._pipe, writing = os.pipe()
         try:
-            self._group = _spawn(arguments, environment, standard_input, writing)
+            self._group = _spawn(arguments, environment, writing)
         except BaseException:
             self.close()
             raise
@@ -69,13 +69,13 @@ class Orphan:
 
 if sys.platform == "win32":
 
-    def _spawn(arguments: Sequence[str], environment: Mapping[str, str], standard_input: int | None, error: int) -> int:
+    def _spawn(arguments: Sequence[str], environment: Mapping[str, str], error: int) -> int:
         import subprocess  # imported here: a server does not need it
 
         def start(flags: int) -> subprocess.Popen[bytes]:
             return subprocess.Popen(
                 arguments,
-                stdin=subprocess.DEVNULL if standard_input is None else standard_input,
+                stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=error,
                 env=environment,
@@ -93,18 +93,17 @@ if sys.platform == "win32":
 
 else:
 
-    def _spawn(arguments: Sequence[str], environment: Mapping[str, str], standard_input: int | None, error: int) -> int:
+    def _spawn(arguments: Sequence[str], environment: Mapping[str, str], error: int) -> int:
         actions: list[tuple[object, ...]] = [(os.POSIX_SPAWN_OPEN, each, os.devnull, os.O_RDWR, 0) for each in (0, 1)]
-        with ExitStack() as copies:
-            for target, descriptor in ((0, standard_input), (2, error)):
-                if descriptor is not None:
-                    copy = fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, 3)  # in a daemon it may be one of 0 to 2
-                    copies.callback(os.close, copy)
-                    actions.append((os.POSIX_SPAWN_DUP2, copy, target))
-            # Blocked until the program has left the terminal's session.  Not all builds of Python have `setsid=True`.
-            blocked = (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP, signal.SIGTSTP, signal.SIGTERM)
+        # Blocked until the program has left the terminal's session.  Not all builds of Python have `setsid=True`.
+        blocked = (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP, signal.SIGTSTP, signal.SIGTERM)
+        copy = fcntl.fcntl(error, fcntl.F_DUPFD_CLOEXEC, 3)  # in a daemon it may be one of 0 to 2
+        try:
+            actions.append((os.POSIX_SPAWN_DUP2, copy, 2))
             spawn = unpatched.os.posix_spawn
             pid = spawn(arguments[0], [*arguments], environment, file_actions=actions, setsigmask=blocked)
+        finally:
+            os.close(copy)
         _groups.add(pid)
         with suppress(ChildProcessError):  # the application collects all its children itself
             unpatched.os.waitpid(pid, 0)
@@ -123,7 +122,7 @@ else:
 def become_orphan() -> None:
     """Continue in a process of a new session that is no child of the one that has made the `Orphan`."""
     if sys.platform != "win32":
-        with suppress(PermissionError):  # releases up to 0.7 start it in a new session
+        with suppress(PermissionError):  # it leads a session already
             os.setsid()
         if os.fork() != 0:
             os._exit(0)

@@ -27,7 +27,7 @@ def forker():
     return lambda *words: (fork if surroundings() == usual else _spawn)(*words)
 
 
-def fork(arguments, environment, standard_input, error):
+def fork(arguments, environment, error):
     fixed = {name: text for name, text in environment.items() if name not in (LAUNCH_VARIABLE, "PYTEST_CURRENT_TEST")}
     if (key := repr(fixed)) not in _parents:
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
@@ -35,8 +35,8 @@ def fork(arguments, environment, standard_input, error):
             command = [arguments[0], "-P", __file__]
             _parents[key] = ours, subprocess.Popen(command, stdin=theirs, stdout=subprocess.DEVNULL, env=fixed)
     answer, answering = socket.socketpair()
-    with answer, answering, open(os.devnull) as null:
-        descriptors = [null.fileno() if standard_input is None else standard_input, error, answering.fileno()]
+    with answer, answering:
+        descriptors = [error, answering.fileno()]
         socket.send_fds(_parents[key][0], [pickle.dumps((arguments[-1], environment))], descriptors)
         answering.close()
         return int(answer.recv(20))
@@ -53,11 +53,11 @@ def serve():
     for each in import_module("miniredis.modules.builtin").BUILT_IN:
         import_module(each.path)
     requests = socket.socket(fileno=os.dup(0))
-    while (request := socket.recv_fds(requests, 1 << 17, 3))[0]:
-        standard_input, error, answering = request[1]
+    while (request := socket.recv_fds(requests, 1 << 17, 2))[0]:
+        error, answering = request[1]
         if (pid := os.fork()) == 0:
             requests.close()
-            os.dup2(standard_input, 0)
+            os.dup2(os.open(os.devnull, os.O_RDWR), 0)
             os.dup2(error, 2)
         else:
             os.waitpid(pid, 0)

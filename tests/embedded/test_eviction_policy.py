@@ -74,7 +74,7 @@ def test_the_policy_outlasts_a_killed_server_for_the_process_that_named_it(tmp_p
 def test_a_policy_that_is_named_again_returns(tmp_path: Path) -> None:
     """After a kill, the keywords of a process can reach the next server later than the process itself."""
     (folder := Folder(str(tmp_path))).create()
-    settings = Settings(folder, Launch(named := {"maxmemory-policy": [["allkeys-lru"]]}, []))
+    settings = Settings(folder, Launch(named := {"maxmemory-policy": [["allkeys-lru"]]}))
     for present, policy in (([], b"noeviction"), ([named], b"allkeys-lru")):
         settings.follow_policy(present)
         assert settings.config.text("maxmemory-policy") == policy

@@ -73,7 +73,7 @@ def test_torn_settings_or_a_flipped_bit_never_give_other_values(tmp_path: Path) 
 
     folder, wanted = Folder(str(tmp_path)), {"maxmemory": [["9000000"]], "appendfilename": [["my.aof"]]}
     folder.create()
-    Settings(folder, Launch(wanted, [])).keep()
+    Settings(folder, Launch(wanted)).keep()
     assert remembered(folder) == wanted
     path = Path(folder.file("settings.json"))
     whole = path.read_bytes()
@@ -121,25 +121,21 @@ def test_passwords_outlast_their_giver_and_the_server_but_are_in_no_file(tmp_pat
 
 
 def test_a_newcomer_leaves_the_restart_to_those_who_know_the_passwords(tmp_path: Path) -> None:
-    folder = Folder(str(tmp_path))
-    folder.create()
-    folder.keep_keywords({"withheld": [["requirepass"]]})
-    assert [may_start(folder, knows_secrets) for knows_secrets in (False, True)] == [False, True]
     given = [{"hz": [["1"]]}, {"requirepass": [["right"]]}, {"requirepass": [["wrong"]]}]
-    assert [may_start(folder, knows_secrets=False, given=each) for each in given] == [False, True, True]
     with miniredis.open(tmp_path / "data", requirepass="right"):
         folder = Folder(str(tmp_path / "data"))
+        assert [may_start(folder, knows_secrets) for knows_secrets in (False, True)] == [False, True]
         assert [may_start(folder, knows_secrets=False, given=each) for each in given] == [False, True, False]
 
 
 def test_a_newcomer_without_the_passwords_is_told_that_they_are_missing(tmp_path, monkeypatch):
     folder = Folder(str(tmp_path))
     folder.create()
-    folder.keep_keywords({"withheld": [["requirepass"]]})
+    folder.keep_keywords({"withheld": [["requirepass"], ["check"]]})
     monkeypatch.setattr(succession, "FIRST_CHOICE_ATTEMPTS", 1)
     monkeypatch.setattr(Folder, "has_users", lambda folder: True)
     with pytest.raises(OSError, match="give the same passwords"):
-        succession.succeed(folder, Mock(outside=None, older_password=None, knows_secrets=False, directives={}))
+        succession.succeed(folder, Mock(outside=None, knows_secrets=False, directives={}))
 
 
 @pytest.mark.parametrize(

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import errno
 import os
 import re
 import signal
 import warnings
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
 import miniredis
 from embedded.processes import HOLDER, eventually, has_ended, is_served, server_pid, start_program
-from miniredis.app.folder_server import takeover
 from miniredis.app.folder_server.name_change import NameChange
 from miniredis.app.folder_server.settings import Settings, Unusable
 from miniredis.data_folder.disk import Disk
@@ -64,7 +61,7 @@ def start(folder: Path, disk: Disk | None = None, how: str = "plain", **keywords
     """What a server does before and after it loads the data."""
     Folder(str(folder)).forget_keywords()  # as the first user does
     given = directives_of(keywords)
-    launch = Launch(given, [], overrides=how != "plain", replacing=given if how == "restart" else {})
+    launch = Launch(given, overrides=how != "plain", replacing=given if how == "restart" else {})
     change = NameChange(Settings(Folder(str(folder), disk), launch), launch)
     change.begin()
     change.commit()
@@ -220,23 +217,14 @@ def test_after_a_kill_at_the_commit_of_an_override_the_next_server_has_all_of_it
     put(tmp_path, FILES)
     start(tmp_path, how="restart", maxmemory=2, **OWN)
     (folder := Folder(str(tmp_path))).keep_keywords(old := directives_of({"maxmemory": 1, "dbfilename": "dump.rdb"}))
-    assert Settings(folder, Launch(old, [])).keywords == directives_of({"maxmemory": 2, "dbfilename": "shop.rdb"})
+    assert Settings(folder, Launch(old)).keywords == directives_of({"maxmemory": 2, "dbfilename": "shop.rdb"})
 
 
 def test_a_start_that_is_repeated_after_a_kill_keeps_its_password(tmp_path: Path) -> None:
     put(tmp_path, {})
-    launch = Launch(given := directives_of({"requirepass": "secret", "hz": 20}), [], unaccepted=list(given))
+    launch = Launch(given := directives_of({"requirepass": "secret", "hz": 20}), unaccepted=list(given))
     Settings(Folder(str(tmp_path)), launch).keep()
     assert Settings(Folder(str(tmp_path)), launch).keywords == given
-
-
-def test_without_hard_links_an_older_server_stays_and_the_error_has_the_remedy(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    put(tmp_path, {})
-    monkeypatch.setattr(os, "link", Mock(side_effect=PermissionError(errno.EPERM, "Operation not permitted")))
-    with pytest.raises(OSError, match=r"older release.*not permitted.*end all processes"):
-        takeover._succeed(Folder(str(tmp_path)), shut_down=lambda: pytest.fail("the server was stopped"))
 
 
 def block_saves(db: miniredis.Database) -> Path:

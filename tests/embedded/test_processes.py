@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import signal
 import subprocess
@@ -27,11 +26,8 @@ from embedded.processes import (
     server_pid,
     start_program,
 )
-from miniredis.data_folder.folder import Folder
 from miniredis.embedded.clients import is_server_missing
 from miniredis.embedded.membership import State
-from miniredis.embedded.sockets import Sockets
-from miniredis.operating_system import LockMode
 
 from oracle.servers import ServerProcess, redis8_server
 
@@ -168,26 +164,6 @@ print(miniredis.open(sys.argv[1]).client().ping())
 
 def test_a_killed_start_is_noticed_although_a_forked_child_has_its_pipe(tmp_path: Path) -> None:
     assert output_of(FORKS_DURING_A_START, tmp_path) == "True\n"
-    eventually(lambda: not is_served(tmp_path))
-
-
-def test_a_process_of_release_0_7_starts_this_server_after_an_upgrade(tmp_path: Path) -> None:
-    """It takes the server's lock and binds the sockets itself."""
-    folder = Folder(str(tmp_path))
-    folder.create()
-    with ExitStack() as stack:
-        stack.callback(os.close, folder.lock_users(LockMode.SHARED))
-        with ExitStack() as passed:
-            passed.callback(os.close, lock := folder.lock_server())
-            listening = [passed.enter_context(each).fileno() for each in Sockets(folder).listen(inside=False)]
-            launch = {"MINIREDIS_LAUNCH": json.dumps({"directives": {"hz": [["20"]]}, "sockets": listening})}
-            command = [sys.executable, "-P", "-m", "miniredis.app.folder_server", tmp_path]
-            options = {"stdin": lock, "pass_fds": listening, "env": ENVIRONMENT | launch, "start_new_session": True}
-            with subprocess.Popen(command, stderr=subprocess.PIPE, **options) as server:
-                assert server.stderr.readline() == b"ready\n"
-        assert is_served(tmp_path)
-        db = stack.enter_context(miniredis.open(tmp_path))
-        assert db.client().config_get("hz") == {"hz": "20"}
     eventually(lambda: not is_served(tmp_path))
 
 

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import socket
 import tempfile
-from hashlib import blake2b
 from pathlib import Path
 
 import pytest
@@ -46,7 +44,7 @@ def test_a_process_with_another_temporary_folder_shares_the_database(
 
 @pytest.mark.medium
 def test_a_process_that_looks_only_inside_gets_in(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As released versions do, and any without a temporary folder that it can write."""
+    """It has no temporary folder that it can write."""
     with tempfile.TemporaryDirectory(dir="/tmp") as short, miniredis.open(short, hz=100) as first:
         become_another_process(monkeypatch, f"{first.path}/miniredis.log/below")
         with miniredis.open(short) as second, redis.Redis.from_url(second.url) as client:
@@ -61,27 +59,3 @@ def test_the_url_survives_a_cleaning_of_the_temporary_folder(tmp_path: Path) -> 
         with socket.socket(socket.AF_UNIX) as probe:
             eventually(lambda: probe.connect_ex(str(path)) == 0)
         assert db.client().ping()
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("release", "name"), [("3299fbaa", "db"), ("3299fbaa", "my db"), ("8f8a466b", "db")])
-def test_the_url_that_release_0_3_gave_for_its_folder_stays_valid(release: str, name: str) -> None:
-    with tempfile.TemporaryDirectory(dir="/tmp") as short:
-        folder = Path(short, name).resolve()
-        shutil.copytree(Path(__file__).parents[1] / "released" / "files" / release / "open-closed", folder)
-        link = Path(f"/tmp/miniredis-{os.geteuid()}", blake2b(bytes(folder), digest_size=12).hexdigest())
-        path = (link if " " in name else folder / ".miniredis") / "redis.sock"
-        for _ in range(2 if release == "3299fbaa" else 0):
-            with miniredis.open(folder) as db, redis.Redis.from_url(f"unix://{path}") as client:
-                assert client.info()["process_id"] == server_pid(db)
-        if release != "3299fbaa":
-            with miniredis.open(folder):
-                assert not sockets_in(folder)
-        assert not sockets_in(folder) and not link.is_symlink()
-
-
-@pytest.mark.slow
-def test_the_folder_of_a_server_is_not_taken_for_one_of_0_3(tmp_path: Path) -> None:
-    (tmp_path / "appendonlydir").mkdir()
-    with miniredis.open(tmp_path):
-        assert not sockets_in(tmp_path)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 import signal
@@ -29,7 +28,6 @@ from embedded.processes import (
     start_program,
 )
 from miniredis import operating_system
-from miniredis.embedded import channel
 from miniredis.operating_system import unpatched
 from miniredis.remote.blocking import BlockingClient
 from miniredis.resp.errors import ReplyError
@@ -219,31 +217,6 @@ def test_without_unix_sockets_both_urls_are_one(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setattr(operating_system, "has", lambda feature: False)
     with miniredis.open(tmp_path) as db:
         assert db.tcp_url == db.url
-
-
-@pytest.mark.slow
-def test_a_server_of_an_older_release_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The first server plays that release: its greetings and welcomes lose all that is new."""
-    send, decode = channel.send, channel.decode
-
-    def send_old(connection: socket.socket, greeting: channel.Greeting, port: object) -> None:
-        send(connection, *([greeting._replace(takes_news=False)] if not has_ended(pid) else [greeting, port]))
-
-    def decode_old(kind: type, text: bytes) -> object:
-        return decode(kind, json.dumps(json.loads(text) | ({} if has_ended(pid) else {"server_id": ""})))
-
-    with miniredis.open(tmp_path, appendonly=False, save="") as db:
-        db.client().set("key", "kept")
-        pid = server_pid(db)
-        monkeypatch.setattr(channel, "send", send_old)
-        monkeypatch.setattr(channel, "decode", decode_old)
-        db.client().execute_command("ACL SETUSER default -shutdown")
-        with pytest.raises(miniredis.OpenError, match="older release, and cannot be stopped"):
-            db.tcp_url  # noqa: B018
-        assert is_served(tmp_path) and server_pid(db) == pid
-        db.client().execute_command("ACL SETUSER default +shutdown")
-        with redis.from_url(db.tcp_url) as client:
-            assert client.get("key") == b"kept" and has_ended(pid)
 
 
 # -- processes without the thread

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -11,8 +10,7 @@ import pytest
 import redis
 
 import miniredis
-from embedded.processes import has_ended, kill_server, server_pid
-from miniredis.embedded import channel
+from embedded.processes import kill_server
 
 pytestmark = pytest.mark.slow
 
@@ -39,17 +37,3 @@ def test_only_its_clients_pass_the_limit(tmp_path: Path, keywords: dict[str, str
                 assert db.worker_url == url and other.config_set("maxdisk", 1_000_000)
         with redis.from_url(url.replace("//:", "//:x")) as stranger, pytest.raises(redis.AuthenticationError):
             stranger.ping()
-
-
-def test_a_server_that_does_not_know_the_url_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    decode = channel.decode
-
-    def decode_old(kind: type, text: bytes) -> object:
-        return decode(kind, json.dumps(json.loads(text) | ({} if has_ended(pid) else {"knows_workers": False})))
-
-    with miniredis.open(tmp_path) as db:
-        db.client().set("key", "kept")
-        pid = server_pid(db)
-        monkeypatch.setattr(channel, "decode", decode_old)
-        with redis.from_url(db.worker_url) as worker:
-            assert worker.get("key") == b"kept" and has_ended(pid)

@@ -26,13 +26,13 @@ def main() -> None:
     os.umask(0o077)
     folder = Folder(sys.argv[1])
     launch = channel.decode(channel.Launch, os.environ.pop(channel.LAUNCH_VARIABLE))
+    if launch.refusal:
+        sys.exit(launch.refusal)
     try:
         os.chdir(folder.path)
-        if not launch.takes_lock:
-            os.dup(0)  # holds the lock until the process ends; a snapshot's child closes all descriptors but 0 to 2
-        else:
-            orphans.close_inherited()
-            launch = succeed(folder, launch) or sys.exit(0)
+        orphans.close_inherited()
+        if (listening := succeed(folder, launch)) is None:
+            sys.exit(0)
     except OSError as problem:
         sys.exit(cause_of(problem))
     from miniredis.app.main import prepare_process, run
@@ -59,7 +59,7 @@ def main() -> None:
     def new_process(start: Start, reactor: object) -> EmbeddedProcess:
         gc.freeze()
         gc.enable()
-        process = EmbeddedProcess(start, reactor, settings, launch, report)
+        process = EmbeddedProcess(start, reactor, settings, launch, listening, report)
         os.dup2(null, 2)
         return process
 

@@ -82,8 +82,6 @@ class Members:
         self._known_secrets: dict[socket.socket, Directives] = {}
         #: Guards the three attributes above.
         self._news_lock = threading.Lock()
-        #: Whether the latest process was refused with `override=True`.  One of release 0.7 then leaves, and returns.
-        self.expects_restart = False
 
     def can_start_server(self) -> bool:
         """Whether the copy of miniredis of any process is still there."""
@@ -113,6 +111,11 @@ class Members:
                 if not compare_digest(ascii(greeting.secret), ascii(self._settings.secret)):
                     return
                 connection.settimeout(None)
+                if greeting.refusal:
+                    if port is not None:
+                        port.close()
+                    channel.send(connection, Welcome(greeting.refusal))
+                    return
                 if greeting.backup:
                     channel.send(connection, self._back_up(greeting.backup))
                     return
@@ -130,13 +133,11 @@ class Members:
         if not refusal and (greeting.directives or greeting.linger_s is not None):
             refusal = blockingCallFromThread(self._reactor, self._admit, connection, greeting)
         if not self._is_retired:  # else the end of this server tells the process to start the next
-            self.expects_restart = may_restart = _may_restart(greeting, refusal)
             if refusal:
                 channel.send(connection, Welcome(refusal))
             else:
                 self._welcome(connection, greeting)
-            if may_restart and connection.recv(1) == channel.STEP_DOWN:
-                self.expects_restart = False
+            if _may_restart(greeting, refusal) and connection.recv(1) == channel.STEP_DOWN:
                 channel.send(connection, Welcome(self._step_down(connection, greeting, refusal)))
         connection.recv(1)
 
@@ -178,7 +179,7 @@ class Members:
     def _present_welcome(self) -> Welcome:
         password = self._settings.config.string("requirepass") if self._settings.has_password() else ""
         secrets = self._settings.secrets()
-        return Welcome("", password, self._port, secrets, warning=self._warning, server_id=self._id, knows_workers=True)
+        return Welcome("", password, self._port, secrets, warning=self._warning, server_id=self._id)
 
     def _adopt(self, port: TcpPort) -> str:
         """Serve the TCP port, and give all processes a copy.  Return the reason if that fails."""

@@ -53,9 +53,17 @@ SAVE_AGAIN_S: Final = 60
 
 
 class EmbeddedProcess(ServerProcess):
-    """`report` is the descriptor on which the process that started this one waits."""
+    """`listening` has the Unix sockets, if any.  The process that started this one waits on the descriptor `report`."""
 
-    def __init__(self, start: Start, reactor: Any, settings: Settings, launch: Launch, report: int) -> None:
+    def __init__(
+        self,
+        start: Start,
+        reactor: Any,
+        settings: Settings,
+        launch: Launch,
+        listening: list[socket.socket],
+        report: int,
+    ) -> None:
         with suppress(OSError):
             if os.path.getsize(LOG_FILE) > MAX_LOG_BYTES:
                 replace_file(LOG_FILE, LOG_FILE + ".1")
@@ -64,9 +72,9 @@ class EmbeddedProcess(ServerProcess):
         self._settings = settings
         self._folder = settings.folder
         self._name_change = NameChange(settings, launch)
-        self._sockets = Sockets(self._folder, launch.outside) if launch.sockets else None
+        self._sockets = Sockets(self._folder, launch.outside) if listening else None
         #: The Unix sockets that wait for the data, in pairs: for clients, and for the channel.
-        self._listening = [[socket.socket(fileno=each) for each in launch.sockets]] if launch.sockets else []
+        self._listening = [listening] if listening else []
         self._socket_watch = SocketWatch(self._sockets, self._add_sockets) if self._sockets else None
         self._report = report
         #: The warnings since the start, which tell why it failed.
@@ -296,13 +304,10 @@ class EmbeddedProcess(ServerProcess):
         """
         self.server.answer_rest()
         persistence = self.server.persistence.persistence
-        is_restart = self._members is not None and self._members.expects_restart
         is_wanted = self._settings.wants_snapshot() and self._folder.running_redis() is None
         is_unwanted = not is_wanted and persistence.live.is_log_current()
         if self._is_unused and (is_unwanted or persistence.is_snapshot_current()):
             self.server.prepare_stop(save=False)
-        elif self._is_unused and is_restart and not self.config.flag("appendonly"):
-            self.server.prepare_stop(save=True)  # also without save points: the application has not closed its data
         elif self._is_unused and persistence.live.is_log_current():
             self._slow_close = SlowClose(self.config.string("dbfilename"), self.server.engine.time.monotonic_ns())
 

@@ -70,7 +70,7 @@ class Settings:
         self.keywords = self._present(launch) if folder.has_kept_keywords() else dict(launch.directives)
         self.keywords |= launch.replacing
         #: The password of the loopback ports; empty with Unix sockets.
-        self.secret = "" if launch.sockets else self._secret()
+        self.secret = self._secret() if launch.outside is None else ""
         directives = {**DEFAULTS, **self.remembered, **self.keywords}
         #: Whether the configuration has the policy of `keywords`.
         self._has_policy = POLICY in directives and POLICY in launch.directives | launch.replacing

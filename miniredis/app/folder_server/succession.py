@@ -27,31 +27,26 @@ NEEDS_PASSWORDS: Final = (
 )
 
 
-def succeed(folder: Folder, launch: Launch) -> Launch | None:
-    """Return `launch` with its sockets; None if no server is needed.  The lock stays open.  Raises `OSError`."""
-    sockets = None if launch.outside is None else Sockets(folder, launch.outside)
-    if launch.older_password is not None and sockets is not None:
-        from miniredis.app.folder_server.takeover import take_over  # seldom needed
+def succeed(folder: Folder, launch: Launch) -> list[socket.socket] | None:
+    """Return the listening Unix sockets, if any; None if no server is needed.
 
-        with socket.socket(fileno=os.dup(0)) as older:
-            has_lock = take_over(folder, sockets, launch.older_password, older) is not None
-    else:
-        has_lock = _await_turn(folder, sockets, launch)
-    if not has_lock:
+    The lock stays open.  Raises `OSError`.
+    """
+    sockets = None if launch.outside is None else Sockets(folder, launch.outside)
+    if not _await_turn(folder, sockets, launch):
         return None
     with suppress(OSError):  # the process that started this one was killed
         os.write(2, LOCKED + b"\n")
     for name in ("unsaved", SET_ASIDE_NOTE, SLOW_CLOSE_NOTE, "control.port"):
         folder.remove(name)
-    listening = [] if sockets is None else sockets.listen(sockets.are_inside())
-    return launch._replace(sockets=[each.detach() for each in listening])
+    return [] if sockets is None else sockets.listen(sockets.are_inside())
 
 
 def may_start(folder: Folder, knows_secrets: bool, given: Directives | None = None) -> bool:
     """After a server with passwords, only a process that knows them starts the next, or one that has `given` each."""
-    names, *checks = folder.kept_keywords().get(WITHHELD, [[]])
+    names, *checks = folder.kept_keywords().get(WITHHELD, [[], []])
     found = [check_digits(given[name]) for name in names if given and name in given]
-    return knows_secrets or (len(found) == len(names) and checks in ([], [found]))  # release 0.8 writes no checks
+    return knows_secrets or checks == [found]
 
 
 def _await_turn(folder: Folder, sockets: Sockets | None, launch: Launch) -> bool:

@@ -23,7 +23,7 @@ from miniredis.embedded.control import MAX_CONNECTS, RETRY_S, connect
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.handles import Handle
 from miniredis.embedded.keywords import directives_of
-from miniredis.embedded.membership import OLDER_SERVER, Membership
+from miniredis.embedded.membership import Membership
 from miniredis.embedded.rival_snapshot import reading_keywords
 from miniredis.embedded.tcp_port import LOOPBACK, SECRET_BYTES
 
@@ -110,8 +110,8 @@ def _ask(membership: Membership, port: int, secret: str) -> tuple[socket.socket,
             try:
                 channel.send(connection, Greeting(secret=channel_secret, console_secret=secret, console_port=port))
                 welcome = channel.receive(connection, Welcome)
-                if not welcome.console_port:
-                    raise OSError(welcome.refusal or f"{membership.folder.path}: {OLDER_SERVER}, or use --readonly")
+                if welcome.refusal:
+                    raise OSError(welcome.refusal)
             except BaseException:
                 connection.close()
                 raise

@@ -76,5 +76,3 @@ class FolderBackups:
             with suppress(OSError):  # they only save time
                 take_file(disk, own_snapshot + suffix, os.path.join(folder, SNAPSHOT + suffix), links=True)
         disk.put_in_place(temporary, os.path.join(folder, SNAPSHOT))
-        with suppress(PermissionError):  # for callers of earlier releases
-            disk.sync_folder(os.path.dirname(folder))
