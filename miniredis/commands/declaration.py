@@ -134,11 +134,6 @@ GROUP_CATEGORIES: Final[dict[str, str]] = {
     "array": "array",
     "pathhash": "pathhash",
 }
-#: These were in @fast in miniredis 0.1.
-FAST_IN_FIRST_RELEASE: Final = (
-    b"bf.add", b"cf.add", b"cf.addnx", b"json.type", b"json.arrlen", b"json.objlen", b"json.strlen", b"json.numincrby",
-    b"json.nummultby", b"json.toggle",
-)  # fmt: skip
 MAX_ARITY: Final = 1 << 30
 #: The same limit as in Redis.
 MAX_CATEGORIES: Final = 64
@@ -301,32 +296,19 @@ class Command:
         if self.has_one_key and "variable_flags" not in self.key_specs[0].flags:
             self.key_access = access_of(self.key_specs[0].flags)
 
-    def is_allowed_with(self, category: str) -> bool:
-        """Whether the ACL rule +@category allows the command.
+    def is_denied_with(self, category: str) -> bool:
+        """Whether the ACL rule -@category removes the command.
 
-        A command that lists its categories counts as in those that its flags imply, too: the rules that users wrote
-        for miniredis 0.2 rely on that.
+        Many module commands list only their module's category, as in Redis.  Their flags count too when rights are
+        taken away, so that a user with +@all -@write cannot create an index.
         """
         if category in self.categories:
             return True
         if not self.acl.startswith("only ") or self.subcommands is not None:
             return False
         if category == "slow":
-            return not self.flags & FAST or "fast" not in self.categories
-        if category == "fast":
-            return self.flags & FAST != 0 or self.full_name in FAST_IN_FIRST_RELEASE
+            return not self.flags & FAST and "fast" not in self.categories
         return category in ("read", "write") and self.flags & (READONLY if category == "read" else WRITE) != 0
-
-    def is_denied_with(self, category: str) -> bool:
-        """Whether the ACL rule -@category removes the command; a user with -@write must not create indexes.
-
-        A command that is in both @fast and @slow is removed by -@fast only if it lists that category.
-        """
-        if category in self.categories:
-            return True
-        if category == "fast" or (category == "slow" and self.is_allowed_with("fast")):
-            return False
-        return self.is_allowed_with(category)
 
     def _derive_categories(self) -> list[str]:
         if self.acl.startswith("only "):

@@ -244,9 +244,9 @@ def allowed(rules: str, *texts: str) -> list[str]:
     return [text.split()[0] for text in texts if call(client, f"ACL DRYRUN u {text}") == b"+OK\r\n"]
 
 
-def test_read_and_write_allow_queries_and_the_management_of_indexes() -> None:
+def test_search_allows_queries_and_the_management_of_indexes() -> None:
     texts = [text for text in ON_INDEX + WITHOUT_KEYS if text.startswith("FT.")]
-    denied = {text.split()[0] for text in texts} - set(allowed("+@read +@write -@dangerous", *texts))
+    denied = {text.split()[0] for text in texts} - set(allowed("+@search -@dangerous", *texts))
     assert denied == {"FT.DROP", "FT._DROPIFX", "FT.DROPINDEX", "FT._DROPINDEXIFX", "FT.TAGVALS"}
 
 
@@ -257,4 +257,4 @@ def test_removing_a_category_removes_the_commands_whose_flags_imply_it() -> None
     assert allowed("+@all -@slow", *texts) == ["TS.GET"]
     assert allowed("+@all -@fast", *texts) == ["FT.CREATE", "FT.INFO", "JSON.GET"]
     assert allowed("+@all -@write +@write", *texts) == ["FT.CREATE", "FT.INFO", "JSON.GET", "TS.GET"]
-    assert allowed("+@slow", *texts) == ["FT.CREATE", "FT.INFO", "JSON.GET", "TS.GET"]
+    assert allowed("+@read +@write +@slow", *texts) == ["JSON.GET", "TS.GET"]

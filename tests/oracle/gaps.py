@@ -170,9 +170,9 @@ DIFFERENT: Final[dict[str, str]] = {
         "blmove brpoplpush bzpopmin bzpopmax bzmpop msetex"
     ),
     "With INCR, a member keeps its expiry, as with ZINCRBY.  In Garnet, which also has such expiries, it loses it.": "zadd",
-    "Rules with @read, @write, @fast and @slow also apply to the module commands whose flags say so, although ACL CAT"
-    " does not list them: a user with +@write can create an index, and one with -@write cannot.  The commands of vector"
-    " sets are in the categories that their flags imply; in Redis they are in none.": "acl|setuser acl|cat",
+    "-@read, -@write and -@slow also remove the module commands whose flags say so, although ACL CAT does not list"
+    " them: a user with +@all -@write cannot create an index.  The commands of vector sets are in the categories that"
+    " their flags imply; in Redis they are in none.": "acl|setuser acl|cat",
     "loglevel and other options of newer versions are missing.": "sentinel|config",
 }
 

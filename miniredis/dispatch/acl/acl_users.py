@@ -113,7 +113,7 @@ class Selector:
         inside = name + b"|"
         known = len(self.rules)
         self.rules = [rule for rule in self.rules if rule[1] != name and not rule[1].startswith(inside)]
-        # -@fast does not undo all of +@fast (see Command.is_denied_with), so the dropped rule must leave no trace.
+        # +@write does not undo all of -@write (see Command.is_denied_with), so the old rule must leave no trace.
         replaces_category = len(self.rules) < known and name.startswith(b"@")
         self.rules.append((allow, name))
         self.all_commands = self.begins_with_all and all(rule[0] for rule in self.rules)
@@ -134,7 +134,7 @@ class Selector:
         if name.startswith(b"@"):
             category = name[1:].decode("latin-1")
             for command in [*self.table, *with_subcommands(self.table.hidden.values())]:
-                if command.is_allowed_with(category) if allow else command.is_denied_with(category):
+                if category in command.categories if allow else command.is_denied_with(category):
                     self._put_command(allow, command)
             return
         found = self.table.find_present(name)
