@@ -41,27 +41,6 @@ pydoctor_args = [
 ]
 pydoctor_url_path = ""  # nothing refers into it
 
-#: The pages of release 0.6 that are parts of others now.  Their addresses lead there.
-MOVED = {
-    "backlogs": "disk.html#backlogs",
-    "backup": "guarantees.html#backup",
-    "cluster-reference": "cluster.html",
-    "disk-reference": "disk.html",
-    "embeddings": "searching.html#embeddings",
-    "import-reference": "import.html",
-    "modules-reference": "modules.html#built-in",
-    "open-reference": "application.html",
-    "performance": "development.html#performance",
-    "persistence": "guarantees.html#persistence",
-    "search-reference": "searching.html",
-    "sentinel": "replication.html#sentinel",
-    "server-reference": "manual.html",
-    "simulation": "development.html#simulation",
-    "synchronous": "replication.html#synchronous",
-    "synchronous-reference": "replication.html#synchronous-limits",
-    "tricks": "development.html#tricks",
-}
-
 write_pages(HERE / "reference")
 
 
@@ -80,12 +59,5 @@ class RedisConfLexer(RegexLexer):
     }
 
 
-def write_redirections(app: Sphinx, problem: Exception | None) -> None:
-    for name, target in MOVED.items():
-        text = f'<!DOCTYPE html><meta http-equiv="refresh" content="0; url={target}"><a href="{target}">Moved</a>\n'
-        Path(app.outdir, f"{name}.html").write_text(text)
-
-
 def setup(app: Sphinx) -> None:
-    app.connect("build-finished", write_redirections)
     app.add_lexer("redis-conf", RedisConfLexer)

@@ -43,7 +43,7 @@ GENERAL = (
     "A JSON document keeps its key when ``JSON.DEL`` removes its last member or element.  Redis 8.10 deletes the key.",
     "A JSON command that fails for one of the values at its path changes none.  Redis keeps the earlier changes.",
     "Most ``search-*`` directives are accepted without effect; ``docs/searching.rst`` names those that work.",
-    "Programs for earlier releases may rely on three answers of search.  A range from a higher to a lower number finds"
+    "Search answers differently in three cases.  A range from a higher to a lower number finds"
     " nothing, and a mistaken condition beside a valid alternative is only a warning; Redis refuses both.  ``COLLECT``"
     " without ``LIMIT`` returns all rows of a group; Redis returns ten.",
     "Sentinels and nodes of a cluster decide differently in a few cases, which ``docs/replication.rst`` and"

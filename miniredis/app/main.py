@@ -31,8 +31,7 @@ def main(words: Sequence[str] | None = None) -> None:
     miniredis-server has no subcommands: it must take any first word as the name of a file, as redis-server does.
     """
     given = sys.argv[1:] if words is None else words
-    # For release 0.8, a file named `cluster` or `sentinel` was a configuration.
-    if given and given[0] in SUBCOMMANDS and not (SUBCOMMANDS[given[0]].program and os.path.isfile(given[0])):
+    if given and given[0] in SUBCOMMANDS:
         open_standard_descriptors()
         sys.exit(SUBCOMMANDS[given[0]].run(given[1:]))
     prepare_process()

@@ -67,13 +67,8 @@ CURSOR_IDLE: Final = Directive(
 CURSOR_ROWS: Final = Directive(
     "search-cursor-read-size", Integer(1, (1 << 32) - 1), "1000", "Results in each reply of a cursor without COUNT."
 )
-#: Redis refuses more groups by default.  Here that value means no limit: no query of an earlier release may fail.
-USUAL_MAX_GROUPS: Final = 1_000_000
 MAX_GROUPS: Final = Directive(
-    "search-max-aggregate-groups",
-    Integer(0, MOST),
-    str(USUAL_MAX_GROUPS),
-    "Most groups of a GROUPBY; the default and 0 mean no limit.",
+    "search-max-aggregate-groups", Integer(0, MOST), "0", "Most groups of a GROUPBY; 0 means no limit."
 )
 MAX_CURSORS: Final = Directive("search-index-cursor-limit", Integer(0, MOST), "128", "Most cursors of one index.")
 MAX_TANH_FACTOR: Final = 10_000

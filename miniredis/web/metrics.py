@@ -22,7 +22,7 @@ from miniredis.dispatch.stats.command_log import SLOW
 from miniredis.resp.replies import Verbatim
 from miniredis.web.figures import ProcessFigures, info_fields, subfields
 from miniredis.web.histogram import cumulative
-from miniredis.web.names import ALSO_KNOWN_AS, COUNTERS, GAUGES, INSTANCE_LABELS, number
+from miniredis.web.names import ALSO_KNOWN_AS, COUNTERS, FACTORS, GAUGES, INSTANCE_LABELS, number
 from miniredis.web.sentinel_metrics import watched_families
 
 SYNC_GAUGES = {
@@ -92,10 +92,10 @@ class ServerCollector(Collector):
         for field, name in GAUGES.items():
             value = number(fields[field]) if field in fields else None
             if value is not None:
+                value *= FACTORS.get(name, 1)
                 yield GaugeMetricFamily("redis_" + name, f"{field} of INFO", value=value)
                 if name in ALSO_KNOWN_AS:
-                    other, factor = ALSO_KNOWN_AS[name]
-                    yield GaugeMetricFamily("redis_" + other, f"{field} of INFO", value=value * factor)
+                    yield GaugeMetricFamily("redis_" + ALSO_KNOWN_AS[name], f"{field} of INFO", value=value)
         for field, name in COUNTERS.items():
             value = number(fields[field]) if field in fields else None
             if value is not None:

@@ -115,7 +115,7 @@ GAUGES: Final = {
     "pubsub_channels": "pubsub_channels",
     "pubsub_patterns": "pubsub_patterns",
     "pubsubshard_channels": "pubsubshard_channels",
-    "latest_fork_usec": "latest_fork_usec",
+    "latest_fork_usec": "latest_fork_seconds",
     "migrate_cached_sockets": "migrate_cached_sockets_total",
     "slave_expires_tracked_keys": "slave_expires_tracked_keys",
     "tracking_total_keys": "tracking_total_keys",
@@ -174,7 +174,6 @@ COUNTERS: Final = {
     "total_net_output_bytes": "net_output_bytes",
     "total_net_repl_input_bytes": "net_repl_input_bytes",
     "total_net_repl_output_bytes": "net_repl_output_bytes",
-    "total_error_replies": "error_replies",
     "expired_keys": "expired_keys",
     "expired_subkeys": "expired_subkeys",
     "expired_fields": "expired_fields",
@@ -207,13 +206,13 @@ COUNTERS: Final = {
     "used_cpu_user_main_thread": "cpu_user_main_thread_seconds",
 }
 
-#: Additional names for the same values, in other dashboards or earlier versions of miniredis, and a factor for the
-#: value.
+#: The factor for each gauge whose unit is not that of its field.
+FACTORS: Final = {"latest_fork_seconds": 1e-6}
+
+#: Additional names that dashboards use for the same gauges.
 ALSO_KNOWN_AS: Final = {
-    "mem_fragmentation_ratio": ("memory_fragmentation_ratio", 1.0),
-    "mem_fragmentation_bytes": ("memory_fragmentation_bytes", 1.0),
-    "unexpected_error_replies": ("unexpected_error_replies_total", 1.0),
-    "latest_fork_usec": ("latest_fork_seconds", 1e-6),
+    "mem_fragmentation_ratio": "memory_fragmentation_ratio",
+    "mem_fragmentation_bytes": "memory_fragmentation_bytes",
 }
 
 #: The labels of `redis_instance_info`.

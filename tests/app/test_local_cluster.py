@@ -330,7 +330,7 @@ def test_nodes_that_need_a_secret_get_one_that_lasts(monkeypatch, tmp_path, line
 def test_only_the_owner_reads_the_passwords_of_the_nodes(monkeypatch, tmp_path):
     (tmp_path / "8001").mkdir(0o700)
     (tmp_path / "8001" / "node.conf").touch()
-    (tmp_path / "8001" / "node.conf").chmod(0o644)  # as an earlier release has left it
+    (tmp_path / "8001" / "node.conf").chmod(0o644)  # as a copy or an editor may leave it
     local(monkeypatch, tmp_path, lines=b"requirepass a")[0].startService()
     for pattern, mode in ("*", 0o700), ("*/node.conf", 0o600), ("*/cluster-secret", 0o600):
         assert {path.stat().st_mode & 0o777 for path in tmp_path.glob(pattern)} == {mode}

@@ -80,7 +80,7 @@ def test_help_is_short_and_names_the_program(run: Run, command: str) -> None:
 @pytest.mark.parametrize("name", SUBCOMMANDS)
 def test_help_as_a_subcommand_shows_the_same_text(run: Run, name: str) -> None:
     status, text, errors = run("miniredis", name, "--help")
-    if name in ("cluster", "sentinel"):  # release 0.8 showed the directives for these topics
+    if name in ("cluster", "sentinel"):  # these are topics of directives too
         text += f"\nDirectives about {name}:\n" + run("miniredis --help", name)[1]
     assert run("miniredis help", name) == (status, text, errors)
     assert f"miniredis {name} " in run("miniredis help")[1]
@@ -119,10 +119,13 @@ def test_each_program_is_a_subcommand(run: Run) -> None:
         assert run("miniredis", typed)[2].endswith(f"Did you mean {meant}?")
 
 
-def test_a_configuration_may_have_the_name_of_a_program(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_configuration_with_the_name_of_a_program_is_given_as_a_path(
+    run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
     Path("sentinel").write_text("port 7001\n")
     monkeypatch.setattr(main, "run", lambda start: print(start.config.int("port"), start.config.sentinel))
-    assert run("miniredis", "sentinel") == (0, "7001 False\n", "")
+    assert run("miniredis", "./sentinel") == (0, "7001 False\n", "")
+    assert run("miniredis", "sentinel", "--help")[1].lower().startswith("usage: miniredis sentinel ")
 
 
 def test_a_cluster_has_the_nodes_that_were_asked_for(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -97,8 +97,6 @@ redis_config_io_threads redis_config_client_output_buffer_limit_bytes redis_db_k
 redis_config_client_output_buffer_limit_overcome_seconds redis_exporter_scrapes_total
 redis_exporter_last_scrape_duration_seconds redis_tls_server_cert_expires_in_seconds
 """
-#: Names of earlier releases that the exporter does not have.
-RELEASED = "redis_latest_fork_usec redis_error_replies_total redis_unexpected_error_replies_total"
 
 
 class Scraped:
@@ -144,7 +142,7 @@ def test_all_metrics_of_common_dashboards_exist(scraped: Scraped) -> None:
 def test_all_metrics_of_redis_exporter_exist(scraped: Scraped) -> None:
     fields = info_fields(scraped.server.engine)
     names = {name for name, _ in scraped.samples()}
-    wanted = [*SHOWN_BY_THE_EXPORTER.split(), *RELEASED.split()]
+    wanted = SHOWN_BY_THE_EXPORTER.split()
     missing = [name for name in wanted if name not in names]
     # Fields of INFO that a server in memory does not have.
     of_other_parts = {
@@ -156,10 +154,9 @@ def test_all_metrics_of_redis_exporter_exist(scraped: Scraped) -> None:
     assert [name for name in missing if name.removesuffix("_total") not in of_other_parts] == []
 
 
-def test_the_fork_time_is_shown_in_seconds_and_microseconds(scraped: Scraped) -> None:
+def test_the_fork_time_is_shown_in_seconds(scraped: Scraped) -> None:
     scraped.server.engine.stats.counters.note_fork(1500)
     assert scraped.value("redis_latest_fork_seconds") == 0.0015
-    assert scraped.value("redis_latest_fork_usec") == 1500
 
 
 @pytest.mark.medium

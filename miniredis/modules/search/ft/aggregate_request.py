@@ -16,7 +16,7 @@ from miniredis.modules.search.ft.request import (
     parse_option,
 )
 from miniredis.modules.search.index.definition import ArgumentReader
-from miniredis.modules.search_directives import UNLIMITED, USUAL_MAX_GROUPS
+from miniredis.modules.search_directives import UNLIMITED
 
 #: The number of rows returned by a SORTBY without a LIMIT.
 SORTED_ROWS: Final = 10
@@ -80,9 +80,8 @@ class AggregateRequest(SearchRequest):
         self.steps: list[Clause] = []
         self.adds_scores = False
         self.max_rows = defaults.max_rows
-        groups = defaults.max_groups
         #: 0: no limit.
-        self.max_groups = 0 if groups == USUAL_MAX_GROUPS else groups
+        self.max_groups = defaults.max_groups
 
     def order(self) -> OrderClause:
         """The step for SORTBY and LIMIT since the last GROUPBY; adds it if it is new."""

@@ -32,25 +32,23 @@ def expand(roots: list[Node], stemmer: Stemmer, definition: Definition, expander
 
     Words in exact phrases, and tags, stay as they are.
     """
-    # Each list comes with whether `$phonetic` needs a field with phonetics there.  It does not after `-` or `~`, or in
-    # the filter of a KNN query: releases up to 0.7 have accepted such queries.
-    waiting: list[tuple[list[Node], bool]] = [(roots, True)]
+    waiting = [roots]
     examined = 0
     while waiting:
-        nodes, is_strict = waiting.pop()
+        nodes = waiting.pop()
         for at in range(len(nodes)):
             node = nodes[at]
             if isinstance(node, Word):
                 if not node.is_verbatim and node.text:
-                    nodes[at] = _with_stems(node, stemmer, definition, expander, is_strict)
+                    nodes[at] = _with_stems(node, stemmer, definition, expander)
             elif node.children and not (isinstance(node, Tags) or (isinstance(node, Intersection) and node.exact)):
-                waiting.append((node.children, is_strict and isinstance(node, (Union, Intersection))))
+                waiting.append(node.children)
             examined += 1
             if examined % NODES_AT_ONCE == 0:
                 yield
 
 
-def _with_stems(word: Word, stemmer: Stemmer, definition: Definition, expander: bytes, is_strict: bool) -> Node:
+def _with_stems(word: Word, stemmer: Stemmer, definition: Definition, expander: bytes) -> Node:
     mask = word.mask
     if mask != ALL_FIELDS:
         for field in definition.text_fields:
@@ -58,7 +56,7 @@ def _with_stems(word: Word, stemmer: Stemmer, definition: Definition, expander: 
                 mask &= ~(1 << field.text_number)
     children: list[Node] = [word]
     is_phonetic = any(field.phonetic and word.mask >> field.text_number & 1 for field in definition.text_fields)
-    if is_strict and word.phonetic is not None and not is_phonetic:
+    if word.phonetic is not None and not is_phonetic:
         raise search_error(Code.QUERY_BAD, b"field does not support phonetics")
     has_sounds = expander in (EVERY_KIND, SOUNDS) and len(word.text) >= definition.analysis.min_phonetic
     if is_phonetic and word.phonetic is not False and has_sounds:

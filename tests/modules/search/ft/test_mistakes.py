@@ -121,12 +121,10 @@ def test_numbers_are_read_whole_and_valid_alternatives_count(
 
 
 @pytest.mark.parametrize("truth", ["true", "false"])
-def test_phonetics_are_not_demanded_after_a_sign_or_before_knn(client: MemoryClient, truth: str) -> None:
-    word = f"(cable=>{{$phonetic:{truth}}})"
-    assert keys(client, f"'-(one | {word})' {OPTIONS}") == ["book"]
-    assert keys(client, f"'two ~{word}' {OPTIONS}") == ["book"]
-    assert keys(client, f"'{word}=>[KNN 3 @embedding $q]' {OPTIONS}") == ["kettle"]
-    assert ask(client, f"FT.SEARCH i '-one {word}' {OPTIONS}") == "SEARCH_QUERY_BAD field does not support phonetics"
+@pytest.mark.parametrize("query", ["-one #", "-(one | #)", "two ~#", "#=>[KNN 3 @embedding $q]"])
+def test_phonetics_need_a_field_that_has_them(client: MemoryClient, truth: str, query: str) -> None:
+    query = query.replace("#", f"(cable=>{{$phonetic:{truth}}})")
+    assert ask(client, f"FT.SEARCH i '{query}' {OPTIONS}") == "SEARCH_QUERY_BAD field does not support phonetics"
 
 
 @pytest.mark.parametrize(
