@@ -96,7 +96,7 @@ def _call(name: str, function: str, /, *arguments: object, **keywords: object) -
 
 
 def is_coroutine(value: object) -> bool:
-    """Substitute for asyncio.iscoroutine(), which Twisted calls for results of inlineCallbacks functions."""
+    """Substitute for asyncio.iscoroutine(), which Twisted calls for each coroutine that it runs."""
     return isinstance(value, CoroutineType | Coroutine)
 
 

@@ -14,7 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, TextIO
 
-from twisted.internet.defer import Deferred, inlineCallbacks
+from twisted.internet.defer import Deferred
 from twisted.internet.endpoints import TCP4ClientEndpoint, UNIXClientEndpoint
 from twisted.internet.interfaces import IStreamClientEndpoint
 from twisted.internet.task import LoopingCall, react
@@ -145,9 +145,8 @@ class Benchmark:
         self.progress = progress
         self.results: list[Series] = []
 
-    @inlineCallbacks
-    def run(self) -> Any:
-        """The Deferred fires when all results are printed; it fails with LoadFailed."""
+    async def run(self) -> None:
+        """Measure, and print all results.  Raises LoadFailed."""
         options = self.options
         shape = options.shape()
         sides = [options.endpoint(self.reactor)]
@@ -159,10 +158,10 @@ class Benchmark:
         for workload in options.workloads():
             series = Series(workload.name, replace(shape))
             for side in sides:
-                yield prepare(side, workload, shape.greeting)
+                await prepare(side, workload, shape.greeting)
             for number in range(options["rounds"]):
                 for side, results in zip(sides, (series.ours, series.other), strict=False):
-                    result = yield self._load(side, workload, shape, options["seed"] + number)
+                    result = await self._load(side, workload, shape, options["seed"] + number)
                     results.append(result)
             self.results.append(series)
             if not options["csv"]:
@@ -226,7 +225,7 @@ def main(words: Sequence[str] | None = None) -> None:
 
     def go(reactor: Any) -> Deferred[None]:
         reactor.addSystemEventTrigger("before", "shutdown", stopped.append, "by a signal")
-        done: Deferred[None] = Benchmark(reactor, options, sys.stdout, sys.stderr).run()
+        done = Deferred.fromCoroutine(Benchmark(reactor, options, sys.stdout, sys.stderr).run())
         return done.addErrback(failed)
 
     def failed(failure: Any) -> None:

@@ -7,10 +7,10 @@ sent and which were not, because only the caller knows which can be repeated.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Final
 
-from twisted.internet.defer import Deferred, inlineCallbacks
+from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IReactorTime
 from twisted.internet.protocol import connectionDone
 from twisted.python.failure import Failure
@@ -124,8 +124,7 @@ class Connection(protocol.ClientProtocol[Request]):
         else:
             self.set_timeout(left)
 
-    @inlineCallbacks
-    def greet(self, prepare: Sequence[Sequence[bytes]] = ()) -> Generator[Deferred[Any], Any]:
+    async def greet(self, prepare: Sequence[Sequence[bytes]] = ()) -> None:
         """Negotiate the protocol, authenticate and select the database; then send `prepare`."""
         settings = self._settings
         then: list[list[Any]] = []
@@ -139,7 +138,7 @@ class Connection(protocol.ClientProtocol[Request]):
             hello: list[Any] = ["HELLO", 3]
             if settings.password:
                 hello += ["AUTH", user, settings.password]
-            answers = yield self._at_once(hello, *then)
+            answers = await self._at_once(hello, *then)
             if not isinstance(answers[0], ReplyError):
                 self.protocol = 3
                 self._refuse_errors(answers)
@@ -151,7 +150,7 @@ class Connection(protocol.ClientProtocol[Request]):
         if settings.password:
             first.append(["AUTH", *([settings.username] if settings.username else []), settings.password])
         if first or then:
-            self._refuse_errors((yield self._at_once(*first, *then)))
+            self._refuse_errors(await self._at_once(*first, *then))
 
     def _at_once(self, *commands: Sequence[Any]) -> Deferred[list[object]]:
         sent = self.send(request_of(*commands))

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import random
 from collections import deque
-from collections.abc import Callable, Container, Generator, Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Any
 
 from twisted.internet import ssl
-from twisted.internet.defer import Deferred, inlineCallbacks, succeed
+from twisted.internet.defer import Deferred, succeed
 from twisted.internet.endpoints import HostnameEndpoint, UNIXClientEndpoint, wrapClientTLS
 from twisted.internet.interfaces import IDelayedCall, IStreamClientEndpoint
 from twisted.internet.protocol import Factory
@@ -97,22 +97,21 @@ class Dialer:
 
     def dial(self, subscribes: bool = False) -> Deferred[Connection]:
         """Open a connection.  Fails with ConnectionFailed or with the server's error."""
-        dialled: Deferred[Connection] = self._dial(subscribes)
+        dialled = Deferred.fromCoroutine(self._dial(subscribes))
         dialled.addTimeout(self.settings.connect_timeout, self.reactor)
         dialled.addErrback(self._explain)
         return dialled
 
-    @inlineCallbacks
-    def _dial(self, subscribes: bool) -> Generator[Deferred[Any], Any, Connection]:
-        address: Address = yield self.locate()
+    async def _dial(self, subscribes: bool) -> Connection:
+        address: Address = await self.locate()
         factory = Factory.forProtocol(lambda: Connection(self.reactor, self.settings, subscribes))
         factory.noisy = False
-        connection: Connection = yield self.endpoint(self.reactor, address, self.settings).connect(factory)
+        connection: Connection = await self.endpoint(self.reactor, address, self.settings).connect(factory)
         connection.address = address
         try:
-            yield connection.greet(self.prepare)
+            await connection.greet(self.prepare)
             if self.check is not None:
-                yield self.check(connection)
+                await self.check(connection)
         except BaseException:
             connection.abort(ConnectionFailed("the greeting failed"))
             raise
@@ -274,8 +273,7 @@ class Pool:
     def size(self) -> int:
         return len(self._idle) + len(self._busy) + self._dialling
 
-    @inlineCallbacks
-    def take(self) -> Generator[Deferred[Any], Any, Connection]:
+    async def take(self) -> Connection:
         """Return an idle connection or open one; wait while the limit is reached."""
         while True:
             if self._closed:
@@ -289,10 +287,10 @@ class Pool:
                 break
             turn: Deferred[None] = Deferred()
             self._turns.append(turn)
-            yield turn
+            await turn
         self._dialling += 1
         try:
-            connection = yield self._dial()
+            connection = await self._dial()
         except BaseException:
             self._dialling -= 1
             self._next_turn()
@@ -304,12 +302,11 @@ class Pool:
         self._busy.add(connection)
         return connection
 
-    @inlineCallbacks
-    def _dial(self) -> Generator[Deferred[Any], Any, Connection]:
+    async def _dial(self) -> Connection:
         settings = self._dialer.settings
         for attempt in range(1, settings.attempts + 1):
             try:
-                connection: Connection = yield self._dialer.dial()
+                connection: Connection = await self._dialer.dial()
                 return connection
             except ConnectionFailed:
                 if attempt == settings.attempts or self._closed:
@@ -317,7 +314,7 @@ class Pool:
             paused: Deferred[None] = Deferred()
             call = self._dialer.reactor.callLater(pause_before(attempt, settings), paused.callback, None)
             try:
-                yield paused
+                await paused
             finally:
                 if call.active():
                     call.cancel()

@@ -57,6 +57,11 @@ class NodeLinks(TargetLinks):
     def give_back(self, target: Target) -> None: ...
 
 
+async def reach_and_run(forming: Forming, was_interrupted: bool = False) -> None:
+    await forming.reach()
+    await forming.run(was_interrupted)
+
+
 def form(joined: MemoryCluster, access: Access | None = None, was_interrupted: bool = False) -> list[Any]:
     def wait(seconds: float) -> Deferred[None]:
         joined.run(seconds)
@@ -64,7 +69,7 @@ def form(joined: MemoryCluster, access: Access | None = None, was_interrupted: b
 
     outcome: list[Any] = []
     forming = Forming(NodeLinks(joined), list(joined.nodes), wait, access)
-    forming.reach().addCallback(lambda _: forming.run(was_interrupted)).addBoth(outcome.append)
+    Deferred.fromCoroutine(reach_and_run(forming, was_interrupted)).addBoth(outcome.append)
     return outcome
 
 
@@ -108,7 +113,7 @@ def test_a_cluster_is_not_ready_while_a_node_loads() -> None:
     outcome: list[Any] = []
     waits: list[Deferred[None]] = [Deferred()]
     forming = Forming(NodeLinks(joined), list(joined.nodes), lambda seconds: waits[0])
-    forming.reach().addCallback(lambda _: forming.run()).addBoth(outcome.append)
+    Deferred.fromCoroutine(reach_and_run(forming)).addBoth(outcome.append)
     assert outcome == []
     admission.gates &= ~GATE_LOADING
     waits[0].callback(None)
@@ -131,7 +136,7 @@ def test_a_new_node_among_those_of_a_cluster_is_named_at_once() -> None:
     joined.add()
     outcome: list[Any] = []
     forming = Forming(NodeLinks(joined), list(joined.nodes)[1:], lambda seconds: Deferred())
-    forming.reach().addCallback(lambda _: forming.run()).addBoth(outcome.append)
+    Deferred.fromCoroutine(reach_and_run(forming)).addBoth(outcome.append)
     assert f"none of its nodes on port {max(joined.nodes)}" in outcome[0].getErrorMessage()
 
 

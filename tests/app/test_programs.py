@@ -119,9 +119,7 @@ def test_each_program_is_a_subcommand(run: Run) -> None:
         assert run("miniredis", typed)[2].endswith(f"Did you mean {meant}?")
 
 
-def test_a_configuration_with_the_name_of_a_program_is_given_as_a_path(
-    run: Run, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_configuration_named_like_a_program_needs_a_path(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("sentinel").write_text("port 7001\n")
     monkeypatch.setattr(main, "run", lambda start: print(start.config.int("port"), start.config.sentinel))
     assert run("miniredis", "./sentinel") == (0, "7001 False\n", "")

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from twisted.internet.defer import Deferred
 from twisted.internet.endpoints import TCP4ClientEndpoint
 from twisted.internet.epollreactor import EPollReactor
 from twisted.internet.protocol import Factory, Protocol
@@ -62,7 +63,7 @@ class Bench:
     def run(self, *words: object) -> Benchmark:
         """Run a benchmark to its end; raises LoadFailed if it fails."""
         benchmark = Benchmark(self.reactor, self.options(*words), self.out, self.progress)
-        self.wait(benchmark.run())
+        self.wait(Deferred.fromCoroutine(benchmark.run()))
         return benchmark
 
     def wait(self, deferred: Any) -> object:

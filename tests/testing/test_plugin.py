@@ -44,25 +44,25 @@ TWISTED = """
 import pytest
 import pytest_twisted
 
-@pytest_twisted.inlineCallbacks
-def test_deferred_clients(miniredis):
+@pytest_twisted.ensureDeferred
+async def test_deferred_clients(miniredis):
     assert miniredis.mode == "reactor"
     client = miniredis.client()
-    yield client.set("key", "value")
-    assert (yield client.get("key")) == b"value"
+    await client.set("key", "value")
+    assert await client.get("key") == b"value"
     assert miniredis.db[0]["key"] == b"value"
-    yield client.expire("key", 60)
-    yield miniredis.fast_forward(61)
-    assert (yield client.get("key")) is None
+    await client.expire("key", 60)
+    await miniredis.fast_forward(61)
+    assert await client.get("key") is None
     assert "EXPIRE" in miniredis.calls.names()
 
-@pytest_twisted.inlineCallbacks
-def test_waiting_ends_when_time_passes(miniredis):
+@pytest_twisted.ensureDeferred
+async def test_waiting_ends_when_time_passes(miniredis):
     client = miniredis.client()
     waiting = client.blpop("queue", timeout=3600)
-    yield client_is_waiting(miniredis)
-    yield miniredis.fast_forward(3601)
-    assert (yield waiting) is None
+    await client_is_waiting(miniredis)
+    await miniredis.fast_forward(3601)
+    assert (await waiting) is None
 
 @pytest_twisted.inlineCallbacks
 def test_faults(miniredis):
@@ -80,15 +80,13 @@ def test_blocking_clients_need_no_reactor(miniredis):
 def test_blocking_clients_may_have_a_thread(miniredis):
     assert miniredis.client().incr("n") == 1
 
-@pytest_twisted.inlineCallbacks
-def client_is_waiting(server):
+async def client_is_waiting(server):
     from twisted.internet import reactor, task
     while not server.engine.clients.waiting.waiters:
-        yield task.deferLater(reactor, 0)
+        await task.deferLater(reactor, 0)
 """
 
 TRIAL = """
-from twisted.internet.defer import inlineCallbacks
 from twisted.trial.unittest import TestCase
 from miniredis.testing import MiniRedis
 
@@ -97,13 +95,12 @@ class WithTrial(TestCase):
         self.server = MiniRedis().start()
         self.addCleanup(self.server.stop)
 
-    @inlineCallbacks
-    def test_expiry(self):
+    async def test_expiry(self):
         assert self.server.mode == "reactor"
         client = self.server.client()
-        yield client.set("key", "value", ex=60)
-        yield self.server.fast_forward(61)
-        assert (yield client.get("key")) is None
+        await client.set("key", "value", ex=60)
+        await self.server.fast_forward(61)
+        assert await client.get("key") is None
 """
 
 Run = Callable[..., str]

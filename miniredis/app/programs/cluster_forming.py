@@ -7,8 +7,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from twisted.internet.defer import Deferred, inlineCallbacks
-
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
 from miniredis.keyspace.slots import SLOTS
 from miniredis.resp.errors import ReplyError
@@ -52,32 +50,30 @@ class Forming:
         self.access = access or Access()
         self._targets: list[Target] = []
 
-    @inlineCallbacks
-    def ask(self, number: int, *words: bytes) -> Any:
-        """Send a command to a node and return its reply.  Fails with `FormingFailed`."""
+    async def ask(self, number: int, *words: bytes) -> Any:
+        """Send a command to a node and return its reply.  Raises `FormingFailed`."""
         argv = [self.access.renamed.get(words[0], words[0]), *words[1:]]
         try:
-            replies = yield self._targets[number].ask([argv], ANSWER_S)
+            replies = await self._targets[number].ask([argv], ANSWER_S)
         except NotSent:
             raise FormingFailed(f"port {self.ports[number]}: connection lost, or no reply in time") from None
         if isinstance(replies[0], ReplyError):
             raise FormingFailed(f"port {self.ports[number]}: {replies[0].message.decode(errors='replace')}")
         return replies[0]
 
-    @inlineCallbacks
-    def reach(self) -> Any:
+    async def reach(self) -> None:
         """Connect to all nodes and wait for a reply from each.
 
-        Fails with `FormingFailed` if a node does not listen or reply yet.
+        Raises `FormingFailed` if a node does not listen or reply yet.
         """
         try:
             for number, port in enumerate(self.ports):
-                target = yield self.links.connect(b"127.0.0.1", port, ANSWER_S)
+                target = await self.links.connect(b"127.0.0.1", port, ANSWER_S)
                 self._targets.append(target)
                 if self.access.login:
                     with suppress(FormingFailed):  # the next command fails if the node does need a password
-                        yield self.ask(number, b"AUTH", *self.access.login)
-                yield self.ask(number, b"CLUSTER", b"NODES")
+                        await self.ask(number, b"AUTH", *self.access.login)
+                await self.ask(number, b"CLUSTER", b"NODES")
         except NotConnected:
             self.close()
             raise FormingFailed(f"port {self.ports[len(self._targets)]}: no server listens there") from None
@@ -85,8 +81,7 @@ class Forming:
             self.close()
             raise
 
-    @inlineCallbacks
-    def run(self, was_interrupted: bool = False, restored: int = 0) -> Any:
+    async def run(self, was_interrupted: bool = False, restored: int = 0) -> None:
         """Create the cluster and wait until all nodes report it as ok; call `reach` first.
 
         Nodes that already form a cluster are not changed, unless that forming `was_interrupted`.  The first `restored`
@@ -96,23 +91,23 @@ class Forming:
         try:
             new, count = [], 0
             for number, port in enumerate(self.ports):
-                known = yield self.ask(number, b"CLUSTER", b"NODES")
+                known = await self.ask(number, b"CLUSTER", b"NODES")
                 count = max(count, known.count(b"\n"))
                 # A node with slots lists them after the word `connected`.
                 if known.count(b"\n") == 1 and known.endswith(b"connected\n"):
                     new.append(port)
             if (count == 1 and new == self.ports[restored:]) or was_interrupted:
-                yield self._meet(new, primaries)
-                yield self._follow(primaries)
+                await self._meet(new, primaries)
+                await self._follow(primaries)
             elif count < len(self.ports):
                 raise FormingFailed(f"dir has a cluster of {count} already. Give that number, or an empty folder")
             elif new:
                 advice = "Give the first port of that cluster, put that node's folder back, or give an empty folder"
                 raise FormingFailed(f"dir has a cluster already, but none of its nodes on port {new[0]}. {advice}")
             for number in range(len(self.ports)):
-                while (yield self._is_loading(number)):
-                    yield self.wait(RETRY_EVERY_S)
-                yield self._until(number, b"INFO", b"cluster_state:ok", 1)
+                while await self._is_loading(number):
+                    await self.wait(RETRY_EVERY_S)
+                await self._until(number, b"INFO", b"cluster_state:ok", 1)
         finally:
             self.close()
 
@@ -120,41 +115,41 @@ class Forming:
         for target in self._targets:
             target.close()
 
-    @inlineCallbacks
-    def _meet(self, new: list[int], primaries: int) -> Any:
+    async def _meet(self, new: list[int], primaries: int) -> None:
         """Give slots to the nodes on the `new` ports, which have none and know no other, and let all nodes meet."""
         share = SLOTS / primaries
         bus_port = [b"%d" % self.access.bus_port] if self.access.bus_port else []
         for number, port in enumerate(self.ports):
             epoch = b"%d" % (number + 1)
-            if port in new and b"my_epoch:%b\r" % epoch not in (yield self.ask(number, b"CLUSTER", b"INFO")):
-                yield self.ask(number, b"CLUSTER", b"SET-CONFIG-EPOCH", epoch)
+            if port in new and b"my_epoch:%b\r" % epoch not in await self.ask(number, b"CLUSTER", b"INFO"):
+                await self.ask(number, b"CLUSTER", b"SET-CONFIG-EPOCH", epoch)
             if port in new and number < primaries:
                 first, last = round(number * share), round((number + 1) * share) - 1
-                yield self.ask(number, b"CLUSTER", b"ADDSLOTSRANGE", b"%d" % first, b"%d" % last)
+                await self.ask(number, b"CLUSTER", b"ADDSLOTSRANGE", b"%d" % first, b"%d" % last)
             if number > 0:
-                yield self.ask(number, b"CLUSTER", b"MEET", b"127.0.0.1", b"%d" % self.ports[0], *bus_port)
+                await self.ask(number, b"CLUSTER", b"MEET", b"127.0.0.1", b"%d" % self.ports[0], *bus_port)
         for number in range(len(self.ports)):
-            yield self._until(number, b"NODES", b"\n", len(self.ports))
+            await self._until(number, b"NODES", b"\n", len(self.ports))
 
-    @inlineCallbacks
-    def _follow(self, primaries: int) -> Any:
+    async def _follow(self, primaries: int) -> None:
         for number in range(primaries, len(self.ports)):
-            primary = yield self.ask(number % primaries, b"CLUSTER", b"MYID")
-            yield self._until(number, b"NODES", primary + b" ", 1)
-            yield self.ask(number, b"CLUSTER", b"REPLICATE", primary)
+            primary = await self.ask(number % primaries, b"CLUSTER", b"MYID")
+            await self._until(number, b"NODES", primary + b" ", 1)
+            await self.ask(number, b"CLUSTER", b"REPLICATE", primary)
 
-    def _is_loading(self, number: int) -> Deferred[bool]:
+    async def _is_loading(self, number: int) -> bool:
         """Any other failure is left to the next request."""
-        asked: Deferred[object] = self.ask(number, b"PING")
-        return asked.addCallbacks(lambda _: False, lambda failure: ": LOADING" in failure.getErrorMessage())
+        try:
+            await self.ask(number, b"PING")
+        except FormingFailed as problem:
+            return ": LOADING" in str(problem)
+        return False
 
-    @inlineCallbacks
-    def _until(self, number: int, what: bytes, text: bytes, count: int) -> Any:
+    async def _until(self, number: int, what: bytes, text: bytes, count: int) -> None:
         """Wait until CLUSTER NODES or INFO of a node contains `text` `count` times, and no handshake is left."""
         for _ in range(MAX_ATTEMPTS):
-            reply = yield self.ask(number, b"CLUSTER", what)
+            reply = await self.ask(number, b"CLUSTER", what)
             if reply.count(text) >= count and b"handshake" not in reply:
                 return
-            yield self.wait(RETRY_EVERY_S)
+            await self.wait(RETRY_EVERY_S)
         raise FormingFailed(f"port {self.ports[number]} does not see the cluster")

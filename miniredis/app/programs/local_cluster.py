@@ -347,12 +347,13 @@ class LocalCluster(Service):
         if late := [node for node in self.nodes if not os.path.exists(os.path.join(node.folder, PORT_FILE))]:
             failed(Failure(FormingFailed(f"port {late[0].port}: no server listens there")))
         else:
-            forming.reach().addCallbacks(lambda _: self._form(forming), failed)
+            Deferred.fromCoroutine(forming.reach()).addCallbacks(lambda _: self._form(forming), failed)
 
     def _form(self, forming: Forming) -> None:
         if not self._stopping:
             note = self._forming_file()
-            formed = forming.run(note.exists() and note.read_text() == str(len(self.nodes)), len(self._shards))
+            was_interrupted = note.exists() and note.read_text() == str(len(self.nodes))
+            formed = Deferred.fromCoroutine(forming.run(was_interrupted, len(self._shards)))
             formed.addCallbacks(self._formed, lambda failure: self._give_up(failure.getErrorMessage()))
 
     def _formed(self, _: None) -> None:
