@@ -43,6 +43,8 @@ GENERAL = (
     "A JSON document keeps its key when ``JSON.DEL`` removes its last member or element.  Redis 8.10 deletes the key.",
     "A JSON command that fails for one of the values at its path changes none.  Redis keeps the earlier changes.",
     "Most ``search-*`` directives are accepted without effect; ``docs/searching.rst`` names those that work.",
+    "``search-max-aggregate-groups`` is 0 by default, which means no limit.  Redis refuses a ``GROUPBY`` with more"
+    " than a million groups.",
     "Search answers differently in three cases.  A range from a higher to a lower number finds"
     " nothing, and a mistaken condition beside a valid alternative is only a warning; Redis refuses both.  ``COLLECT``"
     " without ``LIMIT`` returns all rows of a group; Redis returns ten.",

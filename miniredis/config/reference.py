@@ -28,7 +28,6 @@ choose a behaviour that it always has.
 #: Reasons for defaults that differ from Redis.
 DIFFERENT_DEFAULTS: Final = {
     "appendonly": "Redis: no. A killed server should lose no write. Without save points it is no here too.",
-    "search-max-aggregate-groups": "Redis: 1000000. A query should not start to fail because its data has grown.",
     "syslog-ident": "Redis: redis. The system's log should name the program that writes.",
     "tls-auto-reload-interval": "Valkey: 0. Renewed certificates should be used without a command.",
     "log-format": "Valkey: legacy, which is another name for text here.",

@@ -512,7 +512,12 @@ def test_another_server_on_the_port_of_a_node_is_not_taken_for_that_node(monkeyp
     (tmp_path / "8003" / "port").write_text("8003\n")  # from an earlier run
     parent, reactor = local(monkeypatch, tmp_path)
     asked = []
-    monkeypatch.setattr(Forming, "reach", lambda forming: asked.append(forming) or Deferred())
+
+    async def reach(forming):
+        asked.append(forming)
+        await Deferred()
+
+    monkeypatch.setattr(Forming, "reach", reach)
     parent.startService()
     for port in parent.ports():
         reactor.pump([0.05] * 5)

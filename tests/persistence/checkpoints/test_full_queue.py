@@ -378,7 +378,8 @@ def test_a_broker_that_begins_with_a_heartbeat_consumes_in_the_reserve_after_a_r
 
 
 def test_on_a_full_disk_only_a_function_that_begins_by_taking_runs(begin):
-    client = (server := begin(**PLAIN)).client()
+    name_workers(server := begin(**PLAIN))
+    client = worker_of(server)
     code = BROKER.replace(b"redis.call('ZADD', 'alive', 1, 'client')", b"")
     function = b"{function_name='broker', flags={'allow-oom'}, callback=function(_, ARGV) %b end}" % code
     client.call(b"FUNCTION", b"LOAD", b"#!lua name=own\nredis.register_function" + function)
@@ -696,7 +697,7 @@ def test_a_client_that_takes_jobs_gets_no_reserve_although_no_user_has_the_rule(
     assert client.run("RPUSH jobs 1 2") == b":2\r\n"
     fill(server, server.client())
     assert client.run("LPOP jobs") == b"$1\r\n1\r\n" and client.run("SET taken 1").startswith(b"-OOM")
-    assert listed(server) == ["data_limit"] and b"use-reserve, or db.worker_url" in run(server, "INFO problems")
+    assert listed(server) == ["data_limit"] and b"use-reserve; or db.worker_url" in run(server, "INFO problems")
 
 
 def test_without_hot_memory_maxmemory_has_no_reserve(begin):
