@@ -9,7 +9,7 @@ from __future__ import annotations
 import random
 from collections import deque
 from collections.abc import Callable, Container, Sequence
-from typing import Any
+from typing import Any, cast
 
 from twisted.internet import ssl
 from twisted.internet.defer import Deferred, succeed
@@ -106,7 +106,7 @@ class Dialer:
         address: Address = await self.locate()
         factory = Factory.forProtocol(lambda: Connection(self.reactor, self.settings, subscribes))
         factory.noisy = False
-        connection: Connection = await self.endpoint(self.reactor, address, self.settings).connect(factory)
+        connection = cast(Connection, await self.endpoint(self.reactor, address, self.settings).connect(factory))
         connection.address = address
         try:
             await connection.greet(self.prepare)
