@@ -57,6 +57,11 @@ class NodeLinks(TargetLinks):
     def give_back(self, target: Target) -> None: ...
 
 
+async def reach_and_run(forming: Forming, was_interrupted: bool = False) -> None:
+    await forming.reach()
+    await forming.run(was_interrupted)
+
+
 def form(joined: MemoryCluster, access: Access | None = None, was_interrupted: bool = False) -> list[Any]:
     def wait(seconds: float) -> Deferred[None]:
         joined.run(seconds)
@@ -64,7 +69,7 @@ def form(joined: MemoryCluster, access: Access | None = None, was_interrupted: b
 
     outcome: list[Any] = []
     forming = Forming(NodeLinks(joined), list(joined.nodes), wait, access)
-    forming.reach().addCallback(lambda _: forming.run(was_interrupted)).addBoth(outcome.append)
+    Deferred.fromCoroutine(reach_and_run(forming, was_interrupted)).addBoth(outcome.append)
     return outcome
 
 
@@ -108,7 +113,7 @@ def test_a_cluster_is_not_ready_while_a_node_loads() -> None:
     outcome: list[Any] = []
     waits: list[Deferred[None]] = [Deferred()]
     forming = Forming(NodeLinks(joined), list(joined.nodes), lambda seconds: waits[0])
-    forming.reach().addCallback(lambda _: forming.run()).addBoth(outcome.append)
+    Deferred.fromCoroutine(reach_and_run(forming)).addBoth(outcome.append)
     assert outcome == []
     admission.gates &= ~GATE_LOADING
     waits[0].callback(None)
@@ -131,7 +136,7 @@ def test_a_new_node_among_those_of_a_cluster_is_named_at_once() -> None:
     joined.add()
     outcome: list[Any] = []
     forming = Forming(NodeLinks(joined), list(joined.nodes)[1:], lambda seconds: Deferred())
-    forming.reach().addCallback(lambda _: forming.run()).addBoth(outcome.append)
+    Deferred.fromCoroutine(reach_and_run(forming)).addBoth(outcome.append)
     assert f"none of its nodes on port {max(joined.nodes)}" in outcome[0].getErrorMessage()
 
 
@@ -330,7 +335,7 @@ def test_nodes_that_need_a_secret_get_one_that_lasts(monkeypatch, tmp_path, line
 def test_only_the_owner_reads_the_passwords_of_the_nodes(monkeypatch, tmp_path):
     (tmp_path / "8001").mkdir(0o700)
     (tmp_path / "8001" / "node.conf").touch()
-    (tmp_path / "8001" / "node.conf").chmod(0o644)  # as an earlier release has left it
+    (tmp_path / "8001" / "node.conf").chmod(0o644)  # as a copy or an editor may leave it
     local(monkeypatch, tmp_path, lines=b"requirepass a")[0].startService()
     for pattern, mode in ("*", 0o700), ("*/node.conf", 0o600), ("*/cluster-secret", 0o600):
         assert {path.stat().st_mode & 0o777 for path in tmp_path.glob(pattern)} == {mode}
@@ -507,7 +512,12 @@ def test_another_server_on_the_port_of_a_node_is_not_taken_for_that_node(monkeyp
     (tmp_path / "8003" / "port").write_text("8003\n")  # from an earlier run
     parent, reactor = local(monkeypatch, tmp_path)
     asked = []
-    monkeypatch.setattr(Forming, "reach", lambda forming: asked.append(forming) or Deferred())
+
+    async def reach(forming):
+        asked.append(forming)
+        await Deferred()
+
+    monkeypatch.setattr(Forming, "reach", reach)
     parent.startService()
     for port in parent.ports():
         reactor.pump([0.05] * 5)
