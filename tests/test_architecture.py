@@ -255,6 +255,11 @@ def test_modules_have_no_circular_imports() -> None:
         visit(module, [])
 
 
+def test_only_the_packages_for_old_formats_name_a_release() -> None:
+    release = re.compile(r"(?i)\b(releases?|miniredis)[ -]((up to|until|before|from) )?0\.\d|(first|earlier)[ _]release")
+    assert [each.name for each in SOURCES if "old_formats" not in each.parts and release.search(each.text)] == []
+
+
 def needs_no_reactor(item: Import) -> bool:
     """Deferred, and Failure, which errbacks receive."""
     full = f"{item.module}.{item.name}"

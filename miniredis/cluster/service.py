@@ -23,7 +23,7 @@ from miniredis.cluster.protocol.participant import TICK_MS, Participant
 from miniredis.config.saved_text import NotText
 from miniredis.config.values import Refused
 from miniredis.data_folder.disk import Disk
-from miniredis.data_folder.old_formats.nodes import with_own_flag
+from miniredis.data_folder.old_formats.state_files import with_own_flag
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.problems import ProblemKind
 from miniredis.server.listener import ListenFailed, bind_addresses, is_local_address, skip_optional

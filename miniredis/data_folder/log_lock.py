@@ -101,7 +101,7 @@ def foreign_written(prefix: str, single_file: str, has_lock: bool = False) -> st
         own = [name for name in os.listdir(folder or ".") if name.startswith(f"{start}.")]
         paths += [os.path.join(folder, name) for name in own if name.endswith(names.INCREMENT)]
     written = next(filter(has_foreign_writer, paths), "")
-    # Servers of earlier releases do not mark their descriptors, but hold the lock.
+    # A writer that holds the lock is a miniredis, with or without a mark on its descriptor.
     return written if written and (has_lock or not is_locked(prefix + names.LOCK)) else ""
 
 

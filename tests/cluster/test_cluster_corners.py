@@ -15,7 +15,7 @@ from miniredis.cluster.protocol.messages import Fail, Gossip, Ping, PingKind, Pu
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, PRIMARY, ClusterNode, Link
 from miniredis.cluster.protocol.nodes_file import own_id
 from miniredis.config.config import Config
-from miniredis.data_folder.old_formats.nodes import with_own_flag
+from miniredis.data_folder.old_formats.state_files import with_own_flag
 from miniredis.testing.memory import MemoryServer
 
 from cluster.harness import MemoryCluster, MemoryLink, MemoryNode, alone, formed, nodes_of, quick_config

@@ -113,7 +113,7 @@ class Ownership:
         return self.world.used_mask() & (old.owned | old.copies) if self.world.promotion_epoch else 0
 
     def shard_id(self) -> bytes:
-        """The ID for our record.  A node that Redis or an earlier release has reset still has that of its old shard."""
+        """The ID for our record.  A node that Redis has reset still has that of its old shard."""
         myself = self.view.myself
         others = [] if self.world.record.shard_id else self.view.primaries()
         if any(node.shard_id == myself.shard_id and node is not myself for node in others):

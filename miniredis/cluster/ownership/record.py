@@ -75,7 +75,7 @@ class SlotRecord:
     #: Slots whose keys here are copies of another shard's: they are hidden, and deleted unless an import is running.
     copies: int = 0
     transfers: tuple[Transfer, ...] = ()
-    #: The owned slots by the config epoch in which they came, oldest first.  Empty in a record of miniredis 0.5.
+    #: The owned slots by the config epoch in which they came, oldest first.  A stored record may lack them.
     epochs: tuple[tuple[int, int], ...] = ()
     #: The owned slots that a migration has brought, with their keys.
     moved: int = 0

@@ -91,7 +91,7 @@ def render(view: ClusterView, wall_offset_ms: int) -> bytes:
         if not node.is_in_handshake
     ]
     lines.append(b"vars currentEpoch %d lastVoteEpoch %d" % (view.current_epoch, view.last_vote_epoch))
-    if view.adopted_files:  # Redis and earlier releases skip a variable that they do not know
+    if view.adopted_files:  # Redis skips a variable that it does not know
         lines[-1] += b" adoptedFiles " + view.adopted_files
     return b"\n".join(lines) + b"\n"
 

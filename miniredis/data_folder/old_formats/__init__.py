@@ -8,10 +8,11 @@ A start takes the steps that its files need.  Files of the other package are mar
     0.1         the encoding of time series           it is read                              series.py*
     0.2         the numbers of an index's languages   they are translated                     indexes.py*
     up to 0.3   the state of the log in a snapshot    it is compared in its old form          log_states.py
+    0.3         a group's roster by addresses         it is read in today's form              state_files.py
     up to 0.4   a RENAME ended compaction rules       it does so in the replay                renames.py, commands.py*
     0.4         servers ignored a folder's settings   harmful ones apply only to `open`       settings.py
     up to 0.7   paths and numbers of JSON, TS.DEL     `Client.follows_earlier_rules`          earlier_paths.py*
-    up to 0.7   nodes.conf could lose the flag myself the line with our address gets it       nodes.py
+    up to 0.7   nodes.conf may lack the flag myself   the line with our address gets it       state_files.py
     up to 0.8   the terms of saved indexes            the index is built again                indexes.py*
     0.7 to 0.9  a second name of maxmemory            it is renamed                           settings.py
 

@@ -6,6 +6,7 @@ A member is known by the ID in its state file; its address only says where to lo
 
 from __future__ import annotations
 
+from miniredis.data_folder.old_formats.state_files import roster_with_author
 import re
 from collections.abc import Mapping, Set
 from dataclasses import dataclass, field, replace
@@ -23,7 +24,6 @@ RELEASED: Final = b"RELEASED"
 _ID: Final = re.compile(ID_PATTERN + rb"\Z")
 _ADDRESS: Final = re.compile(rb"[0-9A-Za-z._:%-]{1,255}:[1-9][0-9]{0,4}\Z")
 _WITH_IDS: Final = re.compile(rb"v2,([0-9]{1,17}),([0-9]{1,17}),([0-9]{1,10}),([0-9]{1,10}),([0-9a-f]{16}|),(.+)\Z")
-_BY_ADDRESS: Final = re.compile(rb"([0-9]{1,17}),([0-9]{1,17}),([0-9]{1,10}),(.+)\Z")
 
 
 @dataclass(frozen=True)
@@ -140,14 +140,10 @@ class Roster:
 
 
 def parse_roster(text: bytes) -> Roster | None:
-    """Read the form of `Roster.encode`, or TERM,COUNT,TOLERATED and the addresses, as a state file may have it."""
-    if found := _WITH_IDS.match(text):
-        term, count, needed, tolerated, author, names = found.groups()
-    elif found := _BY_ADDRESS.match(text):
-        term, count, needed, names = found.groups()
-        tolerated, author = needed, b""
-    else:
+    """Read the form of `Roster.encode`; None for any other text."""
+    if not (found := _WITH_IDS.match(roster_with_author(text))):
         return None
+    term, count, needed, tolerated, author, names = found.groups()
     addresses: dict[bytes, bytes] = {}
     voters: set[bytes] = set()
     for word in names.split(b","):

@@ -166,7 +166,7 @@ function showPreview(place, file) {
 
 // The schema is in the table of columns, so its command is left out; the counts come first.
 function reportCard(title, result) {
-  const lines = result.output.filter((each) => !/^(FT\.CREATE|With --like) /.test(each));
+  const lines = result.output.filter((each) => !each.startsWith("FT.CREATE "));
   const counts = lines.findIndex((each) => /^(Stored|Would store) /.test(each));
   return card(title, h("pre", { className: "plan" }, [...lines.slice(counts), ...lines.slice(0, counts)].join("\n")));
 }
