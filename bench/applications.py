@@ -8,8 +8,6 @@ Valkey, or the module of Redis that has the commands.  The load of new connectio
 accepting and closing them.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import statistics
@@ -25,9 +23,9 @@ from random import Random
 import figures
 from servers import CORE_REFERENCES, ERROR_REPLY, Connection, Refused, Server, frame, grid, reference
 
-Request = tuple[object, ...]
+type Request = tuple[object, ...]
 #: What an application sends for one event, such as a page view; the number counts the events.
-Step = Callable[[Random, int], Iterable[Request]]
+type Step = Callable[[Random, int], Iterable[Request]]
 PIPELINE = 100
 NOW_MS = 1_750_000_000_000
 WORDS = [f"{stem}{number}" for stem in ("red", "wool", "lamp", "oak", "mini") for number in range(400)]

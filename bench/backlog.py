@@ -6,8 +6,6 @@ Items have 1 kB of random bytes.  miniredis is filled, killed, started again, co
 give each item once, in order.  The cap and the caches are as in larger_than_memory.py.
 """
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import re
@@ -29,7 +27,7 @@ BULK = 250
 SAMPLE = 64_000
 SMALL_KEYS = 20_000
 NUMBER = re.compile(rb"item:(\d{9})")
-Rows = dict[str, float]
+type Rows = dict[str, float]
 
 
 def item(number: int) -> bytes:

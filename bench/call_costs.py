@@ -6,8 +6,6 @@ This Python needs the compiled miniredis, hiredis and fakeredis.  Ours and the a
 is the median of their ratios, so it holds on a busy machine.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import inspect

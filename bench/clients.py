@@ -1,7 +1,5 @@
 """Clients for benchmarks that need the replies."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

@@ -1,7 +1,5 @@
 """The text of counts.txt: a line with the tools, and a table of the loads."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The loads of counts.py.  Each is a function that returns the count of a tool for one request."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack
@@ -22,7 +20,7 @@ KEYS = 2_000
 WITHOUT_CHECKPOINTS = "no checkpoints"
 #: The directives of `miniredis.open`, and the usual rate of periodic work, which starts checkpoints.
 FOLDER = "--appendonly yes --auto-aof-rewrite-min-size 8mb --hz 10"
-Request = Callable[[Random], tuple[object, ...]]
+type Request = Callable[[Random], tuple[object, ...]]
 
 
 class Subject(Protocol):

@@ -12,8 +12,6 @@ With `--details FOLDER`, `callgrind_annotate FOLDER/GET.ours.callgrind` shows th
 FOLDER/GET.ours.calls has its system calls by name.
 """
 
-from __future__ import annotations
-
 import argparse
 import platform
 import re

@@ -9,8 +9,6 @@ one has ended.  It is given every advantage: the second process has imported the
 at once.  All servers write an append-only file, and all clients are redis-py.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

@@ -8,8 +8,6 @@ The server has a processor of its own.  The clients share another, where the hea
 the figures show which clients the server delays, and not the scheduling of the system.
 """
 
-from __future__ import annotations
-
 import os
 import selectors
 import signal

@@ -5,8 +5,6 @@ has one in docs/benchmark.rst, and the places that quote that page are filled fr
 `python bench/figures.py`.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import platform

@@ -3,8 +3,6 @@
 Values have 20 kB of random bytes.  Each figure is the mean of new processes, with their imports and with the server.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import subprocess

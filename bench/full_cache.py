@@ -6,8 +6,6 @@ Both servers get the same requests at the same fixed rate, so the machine need n
 server has grown more than Redis, on average or at its peak.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

@@ -10,8 +10,6 @@ The workers have the rule `use-reserve`.  Every other job of Sidekiq is delayed.
 Debian's package ruby-sidekiq.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

@@ -10,8 +10,6 @@ command, including everything that redis-py does to find the new node.
 Both options for servers take any command.  `--modules` adds the types of modules, which all nodes must then have.
 """
 
-from __future__ import annotations
-
 import argparse
 import shlex
 import subprocess

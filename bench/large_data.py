@@ -6,8 +6,6 @@ Each row fills a new server in pipelines of about 100, saves, and starts another
 are CPU times, so other work on the machine has little effect.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

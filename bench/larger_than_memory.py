@@ -6,8 +6,6 @@ Values have 1 to 20 kB of random bytes.  miniredis runs under RLIMIT_DATA with a
 with as much for its caches, without a cap.  The files are dropped from the page cache again and again.
 """
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import os

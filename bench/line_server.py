@@ -3,8 +3,6 @@
 It knows only PING, SET, GET, DEL and INCR.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Any
 

@@ -4,8 +4,6 @@ The clients send their requests while the server waits.  `run` then lets a given
 waits again.  So each run has the same turns.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil
@@ -82,7 +80,7 @@ class Strace:
         return calls.total()
 
 
-Tool = type[Callgrind] | type[Strace]
+type Tool = type[Callgrind] | type[Strace]
 
 
 class SteppedServer:

@@ -4,8 +4,6 @@ Each figure is the median of new processes, with their imports and with the serv
 are left out; the vectors need numpy.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import statistics

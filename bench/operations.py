@@ -5,8 +5,6 @@ elements and strings of 10 MB.  The figure is the CPU time of the server's proce
 of several rounds, so that other programs hardly affect it.
 """
 
-from __future__ import annotations
-
 import argparse
 import socket
 import sys

@@ -10,8 +10,6 @@ redis-benchmark, and only the ratios are reliable.  The results are medians over
 `{port}` and `{dir}` in the commands are replaced.
 """
 
-from __future__ import annotations
-
 import argparse
 import csv
 import io

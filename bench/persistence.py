@@ -9,8 +9,6 @@
 Usage: bench/persistence.py --server 'miniredis-server --port {port} --dir {dir} --save ""' [--keys 1000000]
 """
 
-from __future__ import annotations
-
 import argparse
 import shlex
 import shutil

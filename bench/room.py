@@ -1,7 +1,5 @@
 """Rows of `make targets` on what segments cost: for small keys, and where the system cannot tell what it has cached."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

@@ -7,8 +7,6 @@ is what the resident memory of a process grows by while it indexes existing docu
 `{port}` and `{dir}` in the commands are replaced.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import time

@@ -8,8 +8,6 @@ Errors and timeouts are wrong replies, too.  A client in another process measure
 `--tls --server 'twistd -n --pidfile= miniredis --port {port} --dir {dir} --save ""'`.
 """
 
-from __future__ import annotations
-
 import argparse
 import random
 import selectors
@@ -40,9 +38,9 @@ REPLY_TIMEOUT_S = 120
 #: More than a TLS record, so that no decrypted bytes stay behind where the selector cannot see them.
 READ_BYTES = 1 << 16
 
-Reply = Any
+type Reply = Any
 #: A client yields its next requests, and is sent their replies.
-Script = Generator[list[bytes], list[Reply]]
+type Script = Generator[list[bytes], list[Reply]]
 
 
 def total_and_length(reply: Reply) -> object:
@@ -96,7 +94,7 @@ QUERY_KINDS = [
     QueryKind("sum of all", 2, groups, "FT.AGGREGATE docs * GROUPBY 0 REDUCE SUM 1 @stock AS stock"),
 ]
 #: For each kind its requests, and the invariant of each reply.
-Queries = dict[QueryKind, list[tuple[bytes, object]]]
+type Queries = dict[QueryKind, list[tuple[bytes, object]]]
 
 
 @dataclass

@@ -7,8 +7,6 @@ grow by MIGRATESLOTS, fail over, move slots key by key, and shrink.  At the end 
 and GETs are measured until then.
 """
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import random

@@ -1,13 +1,11 @@
 """Made-up documents and queries for bench/search.py and bench/search_clients.py."""
 
-from __future__ import annotations
-
 import json
 import random
 import shlex
 from itertools import accumulate
 
-Command = list[bytes]
+type Command = list[bytes]
 #: The number of different tags, and of different queries in a row.
 GENRES = 200
 

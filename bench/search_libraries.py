@@ -11,8 +11,6 @@ The data has two shapes.  "prose": short documents of real sentences, and vector
 whose words follow Zipf's law, and long vectors with few hidden dimensions, like those of a language model.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import random
@@ -59,7 +57,7 @@ TEXT_ROWS = {
     "any of ten words": (10, "|", " OR "),
 }
 #: A name, the seconds of both sides, and what both have found.
-Row = tuple[str, float, float, str]
+type Row = tuple[str, float, float, str]
 
 
 def sentences_of(files: list[Path]) -> list[list[str]]:

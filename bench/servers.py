@@ -1,7 +1,5 @@
 """Common code of the benchmarks: server processes and tables."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import re

@@ -5,8 +5,6 @@
 The growth of the process is read when it has not fallen for some seconds.  The longest stall meanwhile is in CPU time.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

@@ -4,8 +4,6 @@ All slots but one move between two nodes of the same kind, while 20 clients writ
 in pipelines of 16.  A write's wait is the time of its pipeline.  The move ends when all clients have got MOVED.
 """
 
-from __future__ import annotations
-
 import argparse
 import selectors
 import socket
@@ -26,7 +24,7 @@ PIPELINE = 16
 LAST_SLOT = 16383
 ELEMENT_BYTES = 500
 #: Stores the data at a scale, and returns writes for the clients.
-Fill = Callable[[Connection, float], list[bytes]]
+type Fill = Callable[[Connection, float], list[bytes]]
 
 
 def small_keys(connection: Connection, scale: float) -> list[bytes]:

@@ -10,8 +10,6 @@ Usage: bench/snapshots.py --server \
     'miniredis-server --port {port} --dir {dir} --save "" --enable-debug-command yes' [--types hashes]
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import statistics
@@ -25,7 +23,7 @@ from servers import core_references, grid
 
 from persistence import Client, least_of, new_folder, running
 
-Command = list[str]
+type Command = list[str]
 ELEMENTS = 300_000
 WORDS = [
     "value",

@@ -5,8 +5,6 @@ docs/benchmark.rst.  The servers are loaded in turn, round by round, with the sa
 rounds, beside the better of Redis 8 and Valkey.
 """
 
-from __future__ import annotations
-
 import argparse
 import csv
 import io

@@ -10,8 +10,6 @@ callgrind: that does not depend on other load on the machine, but takes about tw
 The reference is the cheaper of Redis 8 and Valkey, or the module of Redis that has the command.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -4,8 +4,6 @@ Run it on an idle machine.  The rows are written as tests, to start servers with
 rows come from the tests there that take the fixture `bench_row`.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
@@ -28,7 +26,7 @@ from system.crowds import processor_seconds
 from system.nodes import until
 from system.replication_load import ask, follow, info, until_same
 
-Start = Callable[..., ServerProcess]
+type Start = Callable[..., ServerProcess]
 ROUNDS = 15
 
 

@@ -5,8 +5,6 @@
 Our times include that of the server.  sqlite-utils detects the types of the columns, as `import` does.
 """
 
-from __future__ import annotations
-
 import argparse
 import csv
 import os

@@ -5,8 +5,6 @@ by the names of the arguments.  In all texts, `<n>` stands for the number of the
 that one which removes data does not change what the next one finds.
 """
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import dataclass
 from hashlib import sha1

@@ -5,8 +5,6 @@ time of a search for ten elements, how many of the ten nearest it finds (recall)
 waited for its replies meanwhile.  `{port}` and `{dir}` in the commands are replaced.
 """
 
-from __future__ import annotations
-
 import argparse
 import random
 import time

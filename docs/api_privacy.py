@@ -3,8 +3,6 @@
 Pages for all internal classes and functions would take many minutes, and so would a pattern for each public name.
 """
 
-from __future__ import annotations
-
 from functools import cache
 
 from pydoctor.model import Documentable, Module, PrivacyClass, System

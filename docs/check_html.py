@@ -3,8 +3,6 @@
 Sphinx writes pages of its own, such as search.html, over a page of the same name, and gives no warning.
 """
 
-from __future__ import annotations
-
 import html
 import re
 import sys

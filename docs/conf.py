@@ -3,8 +3,6 @@
 The pages that are made from tables are written before a build, and pydoctor writes the API beside it.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

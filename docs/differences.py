@@ -5,8 +5,6 @@
 The page is committed and uses nothing of Sphinx, so that it can be read in the repository.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterable

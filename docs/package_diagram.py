@@ -4,8 +4,6 @@ The order is that of the list in tests/test_architecture.py.  Each row is a pack
 from, and a square tells how many modules do.  As long as imports go up the list only, nothing is right of the diagonal.
 """
 
-from __future__ import annotations
-
 import ast
 from collections import Counter
 from html import escape

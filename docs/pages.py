@@ -3,8 +3,6 @@
 `python docs/pages.py FOLDER` writes them to a folder; `make docs` writes them to docs/reference before it builds.
 """
 
-from __future__ import annotations
-
 import ast
 import importlib
 import inspect
@@ -109,7 +107,7 @@ SERVERS = {
 }
 SAME, DIFFERS, MISSING = "same", "differs", "absent"
 #: (name, state, how or why)
-Row = tuple[str, str, str]
+type Row = tuple[str, str, str]
 
 
 @cache

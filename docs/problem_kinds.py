@@ -1,7 +1,5 @@
 """Finds each kind of standing problem that the server declares, for the page that lists them and for their tests."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from pathlib import Path
 

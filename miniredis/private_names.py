@@ -5,8 +5,6 @@ notice, and tests/test_private_names.py then fails.  native/common/private_names
 The package `redis_py` and the connections of `testing` extend classes of redis-py, and so use their attributes.
 """
 
-from __future__ import annotations
-
 import atexit
 import struct
 import sys

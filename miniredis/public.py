@@ -3,8 +3,6 @@
 The manual's page of the API and the marks in the pages of all packages read this list.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import Final, NamedTuple
 

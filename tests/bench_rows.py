@@ -3,14 +3,12 @@
 Times depend on what else the machine does, so a missed target fails only `make targets`, which passes `--targets`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest
 
 #: `bench_row(name, figure, target)`: the figure should be at most the target.
-Row = Callable[[str, float, float], None]
+type Row = Callable[[str, float, float], None]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

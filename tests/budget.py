@@ -1,7 +1,5 @@
 """The number of examples of a property test: the usual number, and many times that in `make long`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ A test adds to a counter with the `count` fixture: `count("seeds", 100)`.  `--no
 run.  Counters of pytest-xdist's workers are added up.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys

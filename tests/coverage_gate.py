@@ -4,8 +4,6 @@ Required are 100% of the lines of the packages in COMPLETE, and 95% of all lines
 listed in setup.cfg ([coverage:report]) and printed.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import defaultdict

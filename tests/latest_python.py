@@ -1,7 +1,5 @@
 """Install the newest Python that the package supports, from conda-forge: `latest_python.py FOLDER`."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Build the C modules for tests from their source, with every warning an error."""
 
-from __future__ import annotations
-
 import hashlib
 import importlib.util
 import os

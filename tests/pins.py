@@ -4,8 +4,6 @@
 together, so the environment of each has its own file in `tests/system/clients/`; those for node share one lock file.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -4,8 +4,6 @@ A test that leaves SIGPIPE with its default action, for example, ends the proces
 closed connection.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

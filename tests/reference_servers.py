@@ -9,8 +9,6 @@ packages for Linux on x86-64, which are only unpacked, because nothing but their
     series   Redis 7.4 with RedisTimeSeries 1.12
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

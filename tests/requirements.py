@@ -4,8 +4,6 @@ With `--lowest`, the server's own requirements have their lowest version; `--loo
 them.
 """
 
-from __future__ import annotations
-
 import configparser
 import re
 import sys

@@ -10,8 +10,6 @@ With --whole (`make sanitize-whole`) it builds the compiled wheel in that way, m
 the inner packages and modules on it, and looks for leaks at their end.  Further words go to pytest.
 """
 
-from __future__ import annotations
-
 import atexit
 import ctypes
 import json

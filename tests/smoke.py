@@ -3,8 +3,6 @@
 It adds ports and a folder to the command.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 import urllib.request

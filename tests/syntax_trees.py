@@ -1,7 +1,5 @@
 """The syntax trees of source files, shared by all tests: parsing or walking the whole package takes seconds."""
 
-from __future__ import annotations
-
 import ast
 from functools import cache
 from pathlib import Path

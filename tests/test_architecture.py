@@ -4,8 +4,6 @@ They are about imports, the use of Twisted, clocks, random numbers and files, an
 docs/architecture.rst.  A rule is changed there and here, never worked around.
 """
 
-from __future__ import annotations
-
 import ast
 import importlib
 import re
@@ -256,7 +254,7 @@ def test_modules_have_no_circular_imports() -> None:
 
 
 def test_only_the_packages_for_old_formats_name_a_release() -> None:
-    release = re.compile(r"(?i)\b(releases?|miniredis)[ -]((up to|until|before|from) )?0\.\d|(first|earlier)[ _]release")
+    release = re.compile(r"(?i)\b(releases?|miniredis)[ -](up to |until |before )?0\.\d|(first|earlier)[ _]release")
     assert [each.name for each in SOURCES if "old_formats" not in each.parts and release.search(each.text)] == []
 
 

@@ -3,8 +3,6 @@
 tests/system runs systemd's own check of the units and the steps of the Dockerfile.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The way to the modules in C: a twin only if the module was not built, never for a wrong name."""
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The calls that differ between systems; tests/macos and tests/windows run whole servers with them."""
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import fcntl

@@ -1,7 +1,5 @@
 """setup.cfg lists everything that `pip install .` must install, and nothing else."""
 
-from __future__ import annotations
-
 import ast
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The private names of other libraries that miniredis uses still exist, and mean what they did."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import re

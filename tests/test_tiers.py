@@ -1,7 +1,5 @@
 """Every test is in a tier, and .ci/run and `make nightly` together run every test."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -4,8 +4,6 @@ These tests ask the package index for the newest versions, as a user's pip does:
 than an older wheel.  `make run` installs the pinned versions instead.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

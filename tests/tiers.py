@@ -7,8 +7,6 @@ from the marker `external`.
 Tests that are marked `nightly` run only if `-m` names that marker, as `make nightly` does.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -3,8 +3,6 @@
 As a plugin of pytest it appends the times of a run to the file that MINIREDIS_TIMES names.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -4,8 +4,6 @@ Counted are the lines of Python that run, so tests that use this are marked `int
 runs no line: `allocated_bytes` shows those that copy, and bench/targets.py times the others.
 """
 
-from __future__ import annotations
-
 import gc
 import operator
 import sys

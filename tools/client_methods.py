@@ -6,8 +6,6 @@ the kinds of replies.  The build runs this program.  A plain checkout runs it wh
 `make` runs it when a declaration has changed.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import textwrap

@@ -5,8 +5,6 @@ a better type, it also has a function of miniredis/client/shapes.py that convert
 tests/client/test_replies.py compares the declarations with the replies of servers.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 #: kind -> type, and the function that converts the reply.

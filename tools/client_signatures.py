@@ -1,7 +1,5 @@
 """Derives the parameters of the client's typed methods from the arguments that commands declare."""
 
-from __future__ import annotations
-
 import keyword
 from typing import Final
 

@@ -3,8 +3,6 @@
 The build runs this program, so that a server can list the commands without importing the modules.
 """
 
-from __future__ import annotations
-
 import importlib
 import json
 import os

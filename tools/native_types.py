@@ -3,8 +3,6 @@
 So mypy checks both against the declared type of the result.  No annotation can say that: it depends on two strings.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

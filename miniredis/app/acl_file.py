@@ -1,7 +1,5 @@
 """The ACL file: users are stored there if the configuration sets `aclfile`."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from miniredis.config.reader import ConfigError

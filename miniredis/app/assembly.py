@@ -1,7 +1,5 @@
 """Builds an engine from its parts; finds all command groups."""
 
-from __future__ import annotations
-
 from functools import cache
 from importlib import import_module
 from pkgutil import walk_packages

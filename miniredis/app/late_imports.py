@@ -8,8 +8,6 @@ the others take 1 to 8 ms to import.  Under `twistd` and in applications it has 
 tests/app/test_late_imports.py fails if Twisted uses these modules earlier, or a substitute in another way.
 """
 
-from __future__ import annotations
-
 import sys
 from _thread import RLock
 from collections.abc import Awaitable, Coroutine, Sequence

@@ -5,8 +5,6 @@ success, anything else failure.  twistd keeps the other end of that pipe open to
 server that exits without a word.  Until the outcome is known, standard error stays with the user's terminal.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 from collections.abc import MutableMapping

@@ -4,8 +4,6 @@ The observer must not print or raise: Twisted would send that back to it as a ne
 and without a buffer.  If the disk is full, lines are lost, but the server continues and lists the problem.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Text from users is never a format string: events carry it as values.  Control ch
 forge log lines.
 """
 
-from __future__ import annotations
-
 import json
 from datetime import datetime
 from typing import Any, Final

@@ -4,8 +4,6 @@ At the limit the server can neither accept connections nor open files, so snapsh
 too.  The log lines and the error are Redis's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Facts about the process and the machine, for INFO: memory, processor time, operating system."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable

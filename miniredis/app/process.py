@@ -5,8 +5,6 @@ ports.  Signal handlers are installed before the server reports that it is ready
 because the reactor installs its own at that moment.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import os
 import signal

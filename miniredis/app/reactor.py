@@ -6,8 +6,6 @@ only while the reactor is imported, and Twisted supports running without it.  On
 (`listen-endpoint ssl:...`) need a reactor that was imported with it.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress

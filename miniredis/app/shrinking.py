@@ -4,8 +4,6 @@ Keys over `maxmemory` are evicted, and keys over `tracking-table-max-keys` are r
 slices between other work, like the freeing of large values.  Commands that need memory evict keys themselves.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.clients.session import Session

@@ -4,8 +4,6 @@ Twisted's timers follow the wall clock: a step forward fires them early, and a s
 server's own reactor gets a monotonic clock (reactor.py).  That of an application must keep its `seconds`.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import Any, Final

@@ -5,8 +5,6 @@ that variable, or if the directive `supervised` does not allow it.  The watchdog
 reactor hangs, systemd kills the server and starts it again.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import time

@@ -1,7 +1,5 @@
 """The entry point of `twistd miniredis`."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Sequence

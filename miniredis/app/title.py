@@ -3,8 +3,6 @@
 Only a process that is a server and nothing else may do that; the title of an application is its own.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

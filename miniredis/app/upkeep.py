@@ -4,8 +4,6 @@ Runs `hz` times a second.  Each task has a time limit.  If one fails, that is lo
 round still run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -6,8 +6,6 @@ changed, its line has the rule `inherit-passwords`: the passwords are those of t
 default user, that of `requirepass`.  So a new password in an included file counts at the next start.
 """
 
-from __future__ import annotations
-
 import hmac
 from contextlib import suppress
 from functools import partial

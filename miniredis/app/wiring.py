@@ -1,7 +1,5 @@
 """Copies configuration values into the engine's attributes, at the start and after each CONFIG SET."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.event_stream import EventStream

@@ -4,8 +4,6 @@ Below 256 us each bucket is one microsecond wide.  Above, each doubling has 128 
 percent from a microsecond to hours, with at most 5,000 counters.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 LINEAR_US: Final = 256

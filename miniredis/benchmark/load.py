@@ -4,8 +4,6 @@ A client sends a batch, waits for all of its replies, records the time for each 
 next.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial

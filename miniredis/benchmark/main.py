@@ -4,8 +4,6 @@ With --compare, each round loads both servers in turn, so that other load on the
 the ratios are reliable.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """Draws a bar chart as SVG without libraries: groups of bars, and a line at 1."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from html import escape
 

@@ -1,7 +1,5 @@
 """Formats the results of a benchmark: as a table, csv, json or a plot."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -4,8 +4,6 @@ Arguments may contain `__rand_int__`, a random 12-digit number below the keyspac
 and `__data__`, the value.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from random import Random

@@ -1,7 +1,5 @@
 """The base class of everything that executes commands: typed methods, scripts and iteration over SCAN."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterable
 from hashlib import sha1
 from typing import Any

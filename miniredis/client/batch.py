@@ -4,8 +4,6 @@ The commands of a pipeline or transaction are sent in one write.  WATCH applies 
 transaction has a connection of its own and fails if that breaks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from types import TracebackType
 from typing import Any, Protocol, Self

@@ -5,8 +5,6 @@ invalidated before the reply arrives is returned but not cached.  When the conne
 because invalidations would be missed.  Above `size` replies, the least recently used are removed.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable
 from copy import deepcopy
@@ -15,7 +13,7 @@ from typing import Any
 from twisted.internet.defer import Deferred, succeed
 from twisted.python.failure import Failure
 
-Command = tuple[bytes, ...]
+type Command = tuple[bytes, ...]
 
 
 def own_copy(reply: Any) -> Any:

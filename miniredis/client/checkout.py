@@ -3,8 +3,6 @@
 They follow from the declarations of the commands.  A build writes them; without one, the first import does.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -9,8 +9,6 @@ keeps: txredisapi has no RESP3, does not pipeline by default, does not renew sub
 reserves a connection for each command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 from typing import Any, Self
 

@@ -10,8 +10,6 @@ With `read_from` set to "replica", "any" or "nearest", commands that only read m
 READONLY.  If a node cannot answer, the primary is asked and the node is not used for a while.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace

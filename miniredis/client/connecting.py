@@ -1,7 +1,5 @@
 """`connect` and `connect_cluster`: from a URL to a client."""
 
-from __future__ import annotations
-
 from typing import Any, Literal, overload
 
 from miniredis.client.client import Client

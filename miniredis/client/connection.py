@@ -4,8 +4,6 @@ Requests of one turn of the reactor are sent in one write.  When the connection 
 sent and which were not, because only the caller knows which can be repeated.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any, Final

@@ -5,8 +5,6 @@ unknown whether it was run.  A `CommandError` is an error reply, with subclasses
 are subclasses of txredisapi's exceptions, so that `except` clauses written for it keep working.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import txredisapi  # without annotations: its classes are Any for a type checker

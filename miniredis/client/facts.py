@@ -4,8 +4,6 @@ The table follows from the server's declarations.  For unknown commands, such as
 assumed to be the key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 from typing import Final

@@ -4,8 +4,6 @@ All callers share a link: requests wait while it is not connected, and fail afte
 that were sent when the connection broke fail with ConnectionLost, unless they may be repeated.
 """
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from collections.abc import Callable, Container, Sequence
@@ -30,8 +28,8 @@ from miniredis.client.errors import (
 from miniredis.client.settings import Address, Settings
 
 #: Returns the present address of the server; called for each connection, because sentinels may name another one.
-Locate = Callable[[], Deferred[Address]]
-Endpoints = Callable[[Any, Address, Settings], IStreamClientEndpoint]
+type Locate = Callable[[], Deferred[Address]]
+type Endpoints = Callable[[Any, Address, Settings], IStreamClientEndpoint]
 
 
 def tls_options(address: Address, settings: Settings) -> Any:

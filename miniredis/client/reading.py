@@ -4,8 +4,6 @@
 because latencies change.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from typing import Final

@@ -5,8 +5,6 @@ such as an old primary that has just restarted, is not used.  The client subscri
 failover at once; if it misses the message, it notices when the old primary closes the connection.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from dataclasses import replace

@@ -9,8 +9,6 @@
 Every field of `Settings` may stand in the query.  Parts are percent-decoded.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields, replace
 from typing import Any, Final
 from urllib.parse import parse_qsl, unquote, urlsplit

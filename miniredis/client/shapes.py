@@ -4,8 +4,6 @@ RESP2 has no maps, sets or doubles and sends flat lists and texts instead.  The 
 is never passed to them.  tools/client_replies.py lists which kind of reply needs which function.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -13,7 +11,7 @@ from twisted.internet.defer import Deferred
 
 from miniredis.client.values import Value
 
-Shape = Callable[[Any], Any]
+type Shape = Callable[[Any], Any]
 
 
 def shaped(reply: Any, shape: Shape | None) -> Any:

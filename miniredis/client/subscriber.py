@@ -10,8 +10,6 @@ a message of kind "reconnected" marks the gap.  If the reader is slow, the conne
 limited; the server disconnects a very slow one (client-output-buffer-limit).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass

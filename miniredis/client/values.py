@@ -4,8 +4,6 @@ Text is UTF-8.  With `decode_responses`, invalid bytes become surrogates, which 
 Errors within an aggregate, as from EXEC, are returned as exceptions in their place.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 
@@ -15,9 +13,9 @@ from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Attribute, BigNumber, MapReply, Push, SetReply, Status, Verbatim
 
 #: Types of command arguments.
-Value = bytes | bytearray | memoryview | str | int | float
+type Value = bytes | bytearray | memoryview | str | int | float
 #: One or several arguments.
-Values = Value | Iterable[Value]
+type Values = Value | Iterable[Value]
 
 
 def to_bytes(value: Value) -> bytes:

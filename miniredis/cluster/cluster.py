@@ -3,8 +3,6 @@
 Created at the start in cluster mode, and added to the parts of the engine.
 """
 
-from __future__ import annotations
-
 from miniredis.cluster.figures import add_figures
 from miniredis.cluster.health import ClusterHealth
 from miniredis.cluster.held_messages import HeldMessages

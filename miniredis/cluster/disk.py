@@ -1,7 +1,5 @@
 """nodes.conf on disk: replaced atomically where that is possible, and locked by one process at a time."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The address of a node that a client is told."""
 
-from __future__ import annotations
-
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from miniredis.cluster.local_node import LocalNode
     from miniredis.cluster.migration.slot_migration import Migrations
 
-Fields = list[tuple[str, object]]
+type Fields = list[tuple[str, object]]
 #: Redis counts these while it deletes keys of lost slots in steps; here they are always 0.
 TRIM_FIGURES: Final = (
     "active_trim_running",

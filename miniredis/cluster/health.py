@@ -1,7 +1,5 @@
 """The answers of a cluster node to the periodic check (app/checklist.py); they follow from its view."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

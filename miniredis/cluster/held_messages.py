@@ -1,7 +1,5 @@
 """With min-sync-replicas, messages and slots go to other nodes only after the writes before them are committed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -3,8 +3,6 @@
 It also decides which commands are served here and where clients are redirected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 
@@ -54,8 +52,8 @@ MAX_HISTORIES = 8
 RECORD_NOTE = b"slots"
 NO_RECORD = SlotRecord()
 
-Connect = Callable[[ClusterNode], Link | None]
-Save = Callable[[bytes, bool], bool]
+type Connect = Callable[[ClusterNode], Link | None]
+type Save = Callable[[bytes, bool], bool]
 
 
 class EngineEnvironment(Environment):

@@ -1,7 +1,5 @@
 """The state of this server's cluster node that migrations, figures and commands share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.cluster.host import EngineEnvironment, settings_of

@@ -1,7 +1,5 @@
 """`shutdown-on-sigterm failover`: a primary lets a replica take over by a manual failover before it stops."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

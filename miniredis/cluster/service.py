@@ -1,7 +1,5 @@
 """Cluster mode in a reactor: the bus, nodes.conf and the timer; started after the data is loaded."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from operator import call

@@ -3,8 +3,6 @@
 With cluster-slot-stats-enabled every command is measured after it ran, like slow commands for the slow log.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

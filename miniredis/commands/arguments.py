@@ -1,7 +1,5 @@
 """Parsers for arguments that many commands share, as strict as those of Redis."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.errors import (

@@ -29,9 +29,9 @@ class NotReady:
 NOT_READY: Final = NotReady()
 
 #: Tries to serve a blocked client: (its context, the key that changed) -> the reply, or NOT_READY.
-Serve = Callable[["Context", bytes], object]
+type Serve = Callable[[Context, bytes], object]
 #: Milliseconds until a blocked client is tried again even if no key changes; -1: never.
-RetryAfter = Callable[["Context"], int]
+type RetryAfter = Callable[[Context], int]
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

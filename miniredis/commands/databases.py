@@ -1,7 +1,5 @@
 """Commands for whole databases and the time: DBSIZE, FLUSHDB, FLUSHALL, SWAPDB, TIME, LOLWUT."""
 
-from __future__ import annotations
-
 from miniredis import REDIS_VERSION, __version__
 from miniredis.commands.arguments import INT32_MAX, INT32_MIN
 from miniredis.commands.context import Context

@@ -14,8 +14,6 @@ If `acl` begins with "only", it lists all that COMMAND and ACL CAT show: the mod
 regardless of their flags.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -26,7 +24,7 @@ from miniredis.commands.footprint import ANY_KEYS, UNDECLARED, ArgumentSearch, F
 from miniredis.commands.key_specs import INDEX, RANGE, UNKNOWN, KeySpec, access_of, parse_key_specs
 from miniredis.commands.syntax import arity_of
 
-CommandCode = Callable[[Context, list[bytes]], object]
+type CommandCode = Callable[[Context, list[bytes]], object]
 
 WRITE: Final = 1 << 0
 READONLY: Final = 1 << 1

@@ -3,8 +3,6 @@
 The list follows a keyword and its length: `FIELDS numfields field...` or `MEMBERS nummembers member...`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

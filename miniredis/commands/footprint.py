@@ -8,22 +8,20 @@ keys.  The server's own commands name all their keys unless they declare otherwi
 command nothing is assumed: without a footprint it has ANY_KEYS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum, auto
 from typing import Final
 
 #: Answers a question about a call: argv -> yes or no.
-CallTest = Callable[[list[bytes]], bool]
+type CallTest = Callable[[list[bytes]], bool]
 #: Finds certain arguments of a call: argv -> their indexes.
-ArgumentSearch = Callable[[list[bytes]], list[int]]
+type ArgumentSearch = Callable[[list[bytes]], list[int]]
 #: (argv, one of its keys, the list or stream there) -> the index or ID of the first item that the call needs; None if
 #: that is unknown.  It may raise the error reply for invalid arguments.
-FirstItem = Callable[[list[bytes], bytes, object], "int | None"]
+type FirstItem = Callable[[list[bytes], bytes, object], int | None]
 #: (a logged command, one of its keys, the value there after the command) -> commands that have the same effect on that
 #: value, name no other key, and have at most about MAX_WORDS arguments.  Empty if there are none.
-Cut = Callable[[list[bytes], bytes, object], list[list[bytes]]]
+type Cut = Callable[[list[bytes], bytes, object], list[list[bytes]]]
 
 #: Lua cannot pass many more arguments to a command.  The number is even, so that pairs stay together.
 MAX_WORDS: Final = 7000

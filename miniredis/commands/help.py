@@ -1,7 +1,5 @@
 """Creates the reply of the HELP subcommands from the declarations of the other subcommands."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final

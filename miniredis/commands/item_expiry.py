@@ -4,8 +4,6 @@ Times are made absolute first.  A time that has passed removes the items at once
 removal.  Only the items that changed are replayed, without conditions.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

@@ -3,8 +3,6 @@
 miniredis/resp/key_search.py describes the notation.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.key_search import INDEX, KEYNUM, KEYWORD, RANGE, UNKNOWN, KeySpec

@@ -1,7 +1,5 @@
 """Lookup for commands: of strings, which raises WRONGTYPE for other values, and of values of any type."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.datatypes.value import Collection, Value
 from miniredis.keyspace.field_expiry import settle_fields

@@ -1,7 +1,5 @@
 """Replies of HRANDFIELD, SRANDMEMBER and ZRANDMEMBER for a negative count, which may repeat elements without limit."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

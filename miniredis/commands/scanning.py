@@ -1,7 +1,5 @@
 """Common parts of SCAN, HSCAN, SSCAN and ZSCAN: cursor, options and format of the reply."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

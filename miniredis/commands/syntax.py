@@ -8,8 +8,6 @@ alternatives.  [x ...] means that the arguments before it may be repeated (with 
 `name:kind` gives the kind of a value if it does not follow from the name.  COMMAND DOCS shows the result.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

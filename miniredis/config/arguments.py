@@ -7,8 +7,6 @@ directive takes all words up to the next directive.  The first word after it is 
 begin with two minus signs.  A directive and its words may be one quoted word.  There are no abbreviations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from miniredis.config.config import Config, EnterFolder

@@ -4,8 +4,6 @@ Commands never read values here, because that would be slow: objects that need a
 keeps up to date.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -14,8 +14,6 @@ own        exists in miniredis only
 recent     added to Redis after version 8.2, or to Valkey after 9.1
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

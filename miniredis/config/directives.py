@@ -1,7 +1,5 @@
 """All directives in one table, and their index by name."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config import directives_data, directives_limits, directives_nodes, directives_server

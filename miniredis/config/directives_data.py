@@ -1,7 +1,5 @@
 """Directives about stored data: encodings, snapshots, the append-only file, keyspace events."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.directive import Directive, DirectiveGroup

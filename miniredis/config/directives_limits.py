@@ -1,7 +1,5 @@
 """Directives that limit what clients and data may use: connections, buffers, memory."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.directive import Directive, DirectiveGroup

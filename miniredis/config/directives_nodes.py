@@ -1,7 +1,5 @@
 """Directives about other servers and about security: replication, cluster, sentinel, users, TLS."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.directive import Directive, DirectiveGroup

@@ -1,7 +1,5 @@
 """Directives about the process: network, logs, diagnosis, scripts."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.directive import Directive, DirectiveGroup

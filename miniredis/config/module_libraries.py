@@ -4,8 +4,6 @@ Before Redis 8, those modules had no directives, only arguments: `loadmodule red
 is read as if its directive stood in the place of that line, so the last setting counts and CONFIG REWRITE sees it.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -7,8 +7,6 @@ Redis looks for a relative `include` in the folder of the `dir` before it.  Here
 stored configurations name files there, and must not load another file of that name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
@@ -18,7 +16,7 @@ from miniredis.resp.quoting import quote, split_arguments
 
 #: Returns names and texts of the files that match an `include` pattern; raises `OSError` if a pattern without wildcards
 #: names a file that cannot be read.
-FindFiles = Callable[[bytes], list[tuple[str, bytes]]]
+type FindFiles = Callable[[bytes], list[tuple[str, bytes]]]
 
 #: Limit of nested includes, so that a file that includes itself is an error instead of a loop.
 DEEPEST_INCLUDE: Final = 16

@@ -1,7 +1,5 @@
 """Writes the reference page of all directives in reStructuredText."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.directive import Directive

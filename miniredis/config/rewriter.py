@@ -8,8 +8,6 @@ appended after a marker line.  Reading the result gives the present configuratio
 - A password that came from a file of its own is never written; the name of that file is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 
 from miniredis.config.config import Config

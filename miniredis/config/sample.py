@@ -3,8 +3,6 @@
 A test compares the file with this text and names the command that renews it.
 """
 
-from __future__ import annotations
-
 from textwrap import wrap
 from typing import Final
 

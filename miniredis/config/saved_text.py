@@ -5,8 +5,6 @@ web pages produce typographic blanks and quotes.  Whatever has only one possible
 an error that names the cause.
 """
 
-from __future__ import annotations
-
 import codecs
 import json
 from typing import Final

@@ -1,7 +1,5 @@
 """Kinds of values with their own syntax: save points, buffer limits, keyspace events and others."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Sequence
 from typing import Final

@@ -7,8 +7,6 @@ assignment.
 Kinds with their own syntax (save points, buffer limits and others) are in `structured.py`.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Final

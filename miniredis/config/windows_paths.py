@@ -5,8 +5,6 @@ Before a file is parsed on Windows, such paths get the quoting that these rules 
 CONFIG REWRITE writes it, stays as it is.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -3,8 +3,6 @@
 Every program that takes a database asks `argument_of`, which changes nothing and connects to nothing.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

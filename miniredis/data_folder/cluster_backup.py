@@ -7,8 +7,6 @@ So each subfolder is the `dir` of a node at any address, and such a node never c
 no key until CLUSTER MEET has brought all slots together.  The names tell whether a shard is missing.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

@@ -3,8 +3,6 @@
 A base, a segment and a replaced increment never change, so a hard link holds them.  The caller syncs the folder.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

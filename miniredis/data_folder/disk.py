@@ -6,8 +6,6 @@ New files and folders are for their owner alone, whatever the umask is.  A file 
 and the group of that file, since its owner may have opened it to a program for backups.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable, Iterable, Iterator
@@ -21,7 +19,7 @@ from miniredis.operating_system import PRIVATE_FILE, PRIVATE_FOLDER
 from miniredis.operating_system.other_processes import mark_own_writer
 
 #: Runs a function in a thread, then calls back in the server's thread with the OSError that it raised, or None.
-InThread = Callable[[Callable[[], None], Callable[[OSError | None], None]], None]
+type InThread = Callable[[Callable[[], None], Callable[[OSError | None], None]], None]
 PART_BYTES: Final = 1 << 16
 #: One call of the system reads less than 2 GB.
 MAX_READ_BYTES: Final = 1 << 30

@@ -4,8 +4,6 @@ A mounted file cannot be replaced, so a server writes it in place.  The others w
 or identity.  Each server therefore holds a shared lock, and has the file alone if it could make the lock exclusive.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from typing import Final

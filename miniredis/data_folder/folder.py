@@ -18,8 +18,6 @@ Without Unix sockets, `redis.port` and `control.port` have the numbers of two lo
 password.  The system ends a lock with its process, so files that a killed process left keep nobody out.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

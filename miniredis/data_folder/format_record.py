@@ -14,8 +14,6 @@ Redis and Valkey skip the record, and drop it when they replace its file.  To ma
 persistence/checkpoints/other_readers.py.  The package old_formats examines the files that have no record.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple
 

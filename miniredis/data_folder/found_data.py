@@ -3,8 +3,6 @@
 Nothing here guesses which of several files is the newest.  The program names them, and its user chooses.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from glob import escape, glob

@@ -5,8 +5,6 @@ killed server left means nothing.  It also separates two servers in one process.
 of the file names the holder, for error messages only.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable

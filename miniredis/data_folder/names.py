@@ -12,8 +12,6 @@ appendonlydir.history/                          replaced files, for aof-history-
 NAME.unread-1                                   what a server has set aside, because it had not loaded it
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -4,8 +4,6 @@ settings.json has the present names.  `.miniredis/names.json` lists all names th
 change that is under way (`app/folder_server/name_change.py`).  A folder with the default names needs no such file.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from contextlib import suppress

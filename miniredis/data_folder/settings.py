@@ -1,7 +1,5 @@
 """The settings, files and identity of a data folder, for `open`, servers and all programs."""
 
-from __future__ import annotations
-
 import json
 import os
 from binascii import crc32

@@ -4,8 +4,6 @@ The indexes are divided into slices of 4,096.  A slice with many elements is a l
 few is a dict.  A sorted set of the existing slices lets a range skip gaps: its cost depends on its elements only.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

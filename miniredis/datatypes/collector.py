@@ -4,8 +4,6 @@ The collector examines every list and array that it tracks, so a million small l
 of a second.  A list of byte strings or numbers cannot be part of a reference cycle: it is freed without the collector.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

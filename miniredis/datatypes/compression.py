@@ -3,8 +3,6 @@
 `EncodingLimits.list_compressor` holds one; without it `list-compress-depth` has no effect.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 

@@ -3,8 +3,6 @@
 A `list` moves all its items when its first one comes or goes, and a `collections.deque` walks to an index.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from mypy_extensions import i64, mypyc_attr

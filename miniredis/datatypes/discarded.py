@@ -8,8 +8,6 @@ indexes do the same with their documents and postings.
 There is one such queue per process; all servers in the process share it.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Any, Final

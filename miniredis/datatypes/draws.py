@@ -1,7 +1,5 @@
 """Random choices from a list; several times as fast as those of `Random`, which are not compiled."""
 
-from __future__ import annotations
-
 from random import Random
 
 

@@ -4,8 +4,6 @@ Functions that read ignore members hidden by `hide_due`, and `size` does not cou
 set; operations on expiry times cost O(log n) per member.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 from mypy_extensions import mypyc_attr

@@ -7,8 +7,6 @@ else of one that has only the items with a time.  get: O(1); set, drop, next_ms:
 deleted.  Their times are in `hidden` instead of the table.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

@@ -10,8 +10,6 @@ what `Value.flat` returns then.  An unchanged value should return the very bytes
 A form below `CONVERTED` is an RDB type code, and the rest is what Redis stores for that code, so saving is copying.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final, cast
 
@@ -35,13 +33,13 @@ PRIVATE_HASHES_AND_SETS: Final = 128
 PRIVATE_MODULES: Final = 192
 
 #: The flat form -> the value.
-Opener = Callable[[bytes], object]
+type Opener = Callable[[bytes], object]
 #: A value of an RDB file -> its flat form; None if it is corrupt, empty or unusual: the codec loads that.
 #: The argument is the listpack or intset; for a plain set (code 2) it is the list of its strings;
 #: for a plain hash (4), a listpack of its strings, and with expiries (24) each value there is followed by a time or -1;
 #: for a stream (19 and 21), its flat form;
 #: for a module's value that is one string (code 7), the ID of its type and that string.
-FlatLoader = Callable[[Any], bytes | None]
+type FlatLoader = Callable[[Any], bytes | None]
 
 
 FORMS: Final = 256

@@ -4,8 +4,6 @@ Freezing copies no data.  A guard (guards.py) keeps the old entry, or a copy of 
 yet first changes, and drops it when that part is read.
 """
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from miniredis.datatypes.field_expiry import FieldExpiry

@@ -4,8 +4,6 @@ Tables, the expiry times of a collection, and the blocks of lists, streams and a
 unless such a snapshot still reads them.  Code that changes them other than through their methods must tell the guards.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 

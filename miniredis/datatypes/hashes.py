@@ -8,8 +8,6 @@ Functions that read ignore fields hidden by `hide_due`, and `size` does not coun
 values, items: O(n); scan: O(count); random_field: O(1), uniform.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final, cast
 

@@ -5,8 +5,6 @@ An intset never changes: an edit returns a new one, or the same if there is noth
 native/datatypes/intsets.c draws the layout.  Its functions replace these if it was built; the tests compare both.
 """
 
-from __future__ import annotations
-
 import struct
 from bisect import bisect_left
 from collections.abc import Callable

@@ -6,8 +6,6 @@ of the pack tells which.  An edit returns a new pack, or the same if there is no
 native/datatypes/item_packs.c draws the layout.  Its functions replace these if it was built; the tests compare both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The base class of an index over the values of one database, such as that of the labels of time series."""
 
-from __future__ import annotations
-
 
 class KeyIndex:
     """The database tells it of each stored and removed key, and drops it when it is flushed.

@@ -3,8 +3,6 @@
 All values of a server share one object, so that CONFIG SET has an immediate effect.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.config import Config

@@ -3,8 +3,6 @@
 These values can move between servers, so every server must hash an item in the same way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from struct import unpack_from
 from typing import Final

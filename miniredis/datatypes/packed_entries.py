@@ -4,8 +4,6 @@ An element is its encoding and data, and then the length of both in groups of 7 
 form of a 64-bit integer is stored as one.  The thresholds of the configuration refer to the sizes of such elements.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.numbers import parse_int64

@@ -6,8 +6,6 @@ costs O(log n), and finding those with which a text begins O(log n) for each bra
 For servers without this type, a path hash is a *flat* hash whose fields are `LENGTH:PATH` followed by the field.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, cast
 

@@ -5,8 +5,6 @@ one flat record, for about 18 bytes beside the text.  The version here keeps pla
 and is the model with which the tests compare the other.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable
 from heapq import heapify, heappop, heappush
@@ -38,7 +36,7 @@ BY_EXPIRY: Final = 2
 DUE: Final[object] = ...
 #: The meaning of stamps, for RDB files: whether they are counters (LFU), the present time, the time when stamping
 #: began, and the minutes after which a counter decays; see keyspace/usage.py.
-StampRules = tuple[bool, int, int, int]
+type StampRules = tuple[bool, int, int, int]
 
 IS_FLAT: Final = native_module("records") is not None
 BLOCK_KEYS: Final = 64

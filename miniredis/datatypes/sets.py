@@ -7,8 +7,6 @@ configuration and never changes back; the form of the pack records it, even afte
 add, remove, contains, random_member (uniform): O(1), or O(n) in a small set; members: O(n); scan: O(count).
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final, cast
 

@@ -1,7 +1,5 @@
 """A sorted set of integers, in blocks, so that an insertion moves only the numbers of one block."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator
 from typing import Final

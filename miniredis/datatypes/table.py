@@ -10,8 +10,6 @@ The container is in records.py.  This class adds the guards of snapshots, and pa
 get, set, pop, contains, random_key, memory: O(1), amortized.  scan: O(count).  earliest, due: O(log n) for each key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Any, Final, Protocol, cast

@@ -7,8 +7,6 @@ Databases can hold many small values, so their classes are `acyclic`: each needs
 collector ignores them.  Nothing in a value refers back to it, so it cannot be part of a reference cycle.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.field_expiry import FieldExpiry

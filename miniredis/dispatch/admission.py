@@ -5,8 +5,6 @@ Clients depend on the order: authentication is checked first, and a command is q
 checks that can make EXEC fail.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

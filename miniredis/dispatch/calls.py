@@ -1,7 +1,5 @@
 """The calls of a request, also of an EXEC: their keys and databases, as far as they are known before it runs."""
 
-from __future__ import annotations
-
 from miniredis.commands.declaration import MAY_REPLICATE, SCRIPT_RUNNER, WRITE, Command
 from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import QueuedCommand, Session
@@ -10,7 +8,7 @@ from miniredis.keyspace.database import Database
 from miniredis.resp.numbers import parse_int64
 
 #: A key in a database.
-Place = tuple[Database, bytes]
+type Place = tuple[Database, bytes]
 
 
 def positions(command: Command, argv: list[bytes]) -> list[int]:

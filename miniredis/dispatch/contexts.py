@@ -1,7 +1,5 @@
 """The session and the engine behind a command's context, for commands that need more than the keyspace."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine

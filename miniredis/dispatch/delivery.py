@@ -4,8 +4,6 @@ This is the engine's work after a command ends.  The effects of commands within 
 collected and delivered as one block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from mypy_extensions import i64

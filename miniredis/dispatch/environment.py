@@ -3,8 +3,6 @@
 The server provides them with the reactor, tests with a Clock and a list.
 """
 
-from __future__ import annotations
-
 import traceback
 from collections.abc import Callable
 from typing import Protocol
@@ -102,7 +100,7 @@ def _no_cpu() -> tuple[float, float, float, float]:
 
 
 #: A function that logs a line with a level: "debug", "verbose", "notice" or "warning".
-Log = Callable[[str, str], None]
+type Log = Callable[[str, str], None]
 
 
 def is_failed_allocation(defect: BaseException | None) -> bool:

@@ -3,8 +3,6 @@
 The entries are changes of the command that caused the events: `Delivery` logs both in one transaction.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id

@@ -5,8 +5,6 @@ runs the command's code, records its time, delivers its effects, and then serves
 changed keys.  Rare cases are behind tests that are normally false.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

@@ -14,8 +14,6 @@ the answer where a repair cannot be trusted:
   even in a read, and a repair would need more memory.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

@@ -26,8 +26,6 @@ Some large values make clients wait longer:
 Keys that FLUSHDB deletes, and a large value that is deleted, stay in memory until the snapshot has written them.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Final

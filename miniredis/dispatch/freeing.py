@@ -4,8 +4,6 @@ Commands that delete much data (DEL of a large value, FLUSHALL) only detach it; 
 is freed here.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from twisted.internet.defer import Deferred

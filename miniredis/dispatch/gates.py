@@ -4,8 +4,6 @@ The server and each client have a mask of the gates that are set.  If both masks
 comparison; otherwise admission.py makes the checks.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 # Gates of a client.

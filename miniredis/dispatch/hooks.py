@@ -1,7 +1,5 @@
 """What the outer packages do for the engine, which cannot import them: they set these attributes when they start."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Protocol

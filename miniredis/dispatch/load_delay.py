@@ -3,8 +3,6 @@
 The server waits between the slices of loading, so clients are served meanwhile.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.config import Config

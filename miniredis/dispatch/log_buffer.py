@@ -5,8 +5,6 @@ otherwise the client's port holds them, and everything after them, until `releas
 `settle` is called at the end of each turn of the event loop; the class that writes the file overrides it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

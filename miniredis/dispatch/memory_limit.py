@@ -20,8 +20,6 @@ app/shrinking.py calls `make_room` in the background too, so that a lowered limi
 app/wiring.py passes the directives on.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Client

@@ -1,7 +1,5 @@
 """Calls a function at the next write, for those who must not wait for a tick.  It costs nothing afterwards."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.commands.context import Client

@@ -11,8 +11,6 @@ need, since REPLICAOF or CLUSTER SYNCSLOTS would otherwise be a way to a disable
 A client's command is logged with the name that the client used, as in Redis.  So the new names are looked up first.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.declaration import ADMIN, WRITE, Command

@@ -3,8 +3,6 @@
 The engine stores them here because it must not import their packages.
 """
 
-from __future__ import annotations
-
 from typing import cast
 
 

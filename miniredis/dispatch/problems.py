@@ -13,8 +13,6 @@ The log gets the beginning and the end of each listed problem, and each new caus
 lines in a minute, so that neither many subjects nor a problem that comes and goes can flood the log.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The command table of one server, which finds the command of a request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 
 from miniredis.commands.declaration import Command, CommandGroup

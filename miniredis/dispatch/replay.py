@@ -1,7 +1,5 @@
 """Runs the commands of the append-only file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Appends the replies that need more than their encoding: large, delayed and suppressed ones, and protocol errors."""
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from twisted.internet.defer import Deferred

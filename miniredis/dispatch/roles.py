@@ -4,8 +4,6 @@
 only this interface.  Times are monotonic milliseconds; offsets count bytes of the replication stream.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum
 from typing import Final

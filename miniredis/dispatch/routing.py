@@ -5,8 +5,6 @@ case, one key in a slot that this node owns.  The other cases are checked in Red
 different slots, the cluster's state, migrating slots, reads from a replica, another node.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

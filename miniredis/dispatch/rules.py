@@ -3,8 +3,6 @@
 A rule is called only while its gate is set, so unused features cost nothing.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import Command

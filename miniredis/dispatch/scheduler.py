@@ -12,8 +12,6 @@ need in order to pass on their output once for each slice.  And each step would 
 - A job or periodic task that fails is logged, and the others go on.  `scheduler.stop()` cancels all jobs.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Final

@@ -5,8 +5,6 @@ transactions.  An EventSink receives the keyspace events of each command, for us
 An exception in one of them ends the server.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Client

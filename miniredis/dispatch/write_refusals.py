@@ -3,8 +3,6 @@
 Each feature sets its reason under its own name; the gate is set while there is any reason.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.declaration import WRITE, Command

@@ -3,8 +3,6 @@
 A server in another container may not see that folder.  It then saves in its own, and this process copies the file.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

@@ -5,8 +5,6 @@ for schemes of brokers.  So `Database.url` adds the scheme to Celery's two table
 imported Celery.  The aliases name `Transport` and `Backend` of this module, which are made when Celery asks for them.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from importlib import import_module

@@ -20,8 +20,6 @@ not know are ignored.  A message without its field in REQUIRED_FIELDS is too old
 The messages are named tuples, since the import of `dataclasses` would delay the start of the server by 20 ms.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -5,8 +5,6 @@ connection, its *claim*, and handles with equal keywords share one.  A program t
 closing it, such as a worker that gets a `Database` with each task, would otherwise run out of descriptors.
 """
 
-from __future__ import annotations
-
 import socket
 from contextlib import AbstractContextManager, nullcontext, suppress
 

@@ -5,8 +5,6 @@ lost.  The second kind can apply a write twice.  So these clients have no retrie
 server themselves, before the command is sent.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import inspect

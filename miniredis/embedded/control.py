@@ -1,7 +1,5 @@
 """Connects to the server of a folder, for the messages of `channel.py`."""
 
-from __future__ import annotations
-
 import os
 import socket
 from contextlib import suppress

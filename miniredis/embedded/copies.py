@@ -4,8 +4,6 @@ A reader works on a copy in the system's temporary folder, which stays until the
 commands, and links to the other files where that is possible.  If a reader is killed, the next reader deletes its copy.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Any other process, or a later `open` of this one, may use the folder meanwhile.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """Greets the server of a folder, and starts one if none answers."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from typing import Final

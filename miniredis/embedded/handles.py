@@ -1,7 +1,5 @@
 """Shares one membership among all handles that a process has for a folder, and passes forks and the exit on to it."""
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

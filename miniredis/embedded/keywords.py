@@ -1,7 +1,5 @@
 """Turns the keywords of `open` into lines of redis.conf, which the server checks."""
 
-from __future__ import annotations
-
 import os
 from binascii import crc_hqx
 from collections.abc import Mapping

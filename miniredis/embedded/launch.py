@@ -4,8 +4,6 @@ The new server takes its lock and binds its sockets itself (`app/folder_server/s
 holds either, so neither a fork nor a thread that gets no time can keep the next server from starting.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import closing

@@ -16,8 +16,6 @@ A forked child shares the users' lock and the claims, so it counts as a user fro
 makes a valid state of whatever the parent was doing.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections import deque

@@ -3,8 +3,6 @@
 `:memory:` and a read-only database are served from a temporary folder, which is deleted after its last user has left.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import time

@@ -4,8 +4,6 @@ After a regular stop both have the same data.  But the server may have been kill
 its configuration would tell which file is meant, so the program compares them, and refuses if they differ.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

@@ -9,8 +9,6 @@ inside too, and so do the next servers until the last process has left.  A proce
 puts links to the inner ones there, so its URL stays the same.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import socket

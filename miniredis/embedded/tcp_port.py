@@ -9,8 +9,6 @@ The lock `tcp.lock` travels with the socket.  A process that cannot get it knows
 copy instead of binding a second port.  The file `tcp.json` keeps the URL for the time after the last close.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

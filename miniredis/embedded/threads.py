@@ -13,8 +13,6 @@ The caller may hold any lock while it waits, such as that of `logging` or of an 
 - Nobody waits for them while Python ends, because Python has frozen them by then.
 """
 
-from __future__ import annotations
-
 import gc
 import logging
 import os

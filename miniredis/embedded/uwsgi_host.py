@@ -1,7 +1,5 @@
 """uWSGI forks its workers in C, and by default runs none of Python's hooks for a fork."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The thread that sleeps on the connection to a server, and reports when that has ended or has news."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The ACL commands, which manage users and their permissions."""
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import Final
 

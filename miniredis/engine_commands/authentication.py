@@ -1,7 +1,5 @@
 """AUTH and HELLO: authentication and the protocol version."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis import REDIS_VERSION

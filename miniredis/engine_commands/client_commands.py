@@ -1,7 +1,5 @@
 """The CLIENT commands, for this connection and for others."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_milliseconds

@@ -1,7 +1,5 @@
 """The COMMAND commands, which describe the command table to clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -114,7 +112,7 @@ def document_argument(argument: Argument) -> object:
     return MapReply(flat)
 
 
-Describe = Callable[[Command], object]
+type Describe = Callable[[Command], object]
 
 
 class EncodedDescriptions:

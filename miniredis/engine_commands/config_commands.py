@@ -1,7 +1,5 @@
 """The CONFIG commands, which read and change the configuration at runtime."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

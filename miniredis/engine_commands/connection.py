@@ -1,7 +1,5 @@
 """Basic connection commands: PING, ECHO, SELECT, QUIT, RESET."""
 
-from __future__ import annotations
-
 from miniredis.commands.arguments import parse_int32
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup

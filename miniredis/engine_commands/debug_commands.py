@@ -4,8 +4,6 @@ As in Redis, the subcommands are not separate commands in the command table; oth
 `add_subcommand`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass

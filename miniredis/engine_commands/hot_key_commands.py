@@ -1,7 +1,5 @@
 """The HOTKEYS commands, which find the keys that use the most CPU time and network traffic."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import INT32_MAX

@@ -6,8 +6,6 @@ cluster's bus and messages between sentinels.  `eventloop_duration_cmd_sum` is t
 and writing their replies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -27,7 +25,7 @@ from miniredis.resp.replies import Verbatim
 
 group = CommandGroup("server")
 
-Fields = list[tuple[str, object]]
+type Fields = list[tuple[str, object]]
 #: A client counts as active if it sent something within this time.
 ACTIVE_MS: Final = 1000
 
@@ -451,7 +449,7 @@ def problems_section(engine: Engine) -> Fields:
     return fields
 
 
-Section = Callable[[Engine], Fields]
+type Section = Callable[[Engine], Fields]
 #: (name, title, function) of each section, in the order of INFO's output.
 SECTIONS: Final[list[tuple[bytes, str, Section]]] = [
     (b"server", "Server", server_section),

@@ -4,8 +4,6 @@ A line is `name:value` or `name:key=value,key=value`, and there is no quoting.  
 from the operator, so characters that would be taken for separators are replaced by `_`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Final

@@ -4,8 +4,6 @@ The sizes are counted when INFO is called, so writes cost nothing more.  In a la
 (keyspace/samples.py), and the result is extrapolated.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.keyspace.database import Database

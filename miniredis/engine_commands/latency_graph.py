@@ -1,7 +1,5 @@
 """LATENCY GRAPH: draws each latency spike as a column of characters with its age below, written downwards."""
 
-from __future__ import annotations
-
 from typing import Final
 
 GRAPH_COLUMNS: Final = 80

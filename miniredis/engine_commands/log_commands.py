@@ -1,7 +1,5 @@
 """SLOWLOG, COMMANDLOG, LATENCY and MONITOR."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

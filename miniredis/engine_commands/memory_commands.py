@@ -1,7 +1,5 @@
 """The MEMORY commands, which show the memory use of keys and of the server."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_int

@@ -4,8 +4,6 @@
 tables of keys, the clients, and what scripts, indexes and modules hold outside of keys.
 """
 
-from __future__ import annotations
-
 from miniredis.datatypes.records import EXPIRY_OVERHEAD, KEY_OVERHEAD
 from miniredis.dispatch.clients.clients import memory_of
 from miniredis.dispatch.executor import Engine

@@ -1,7 +1,5 @@
 """The SUBSCRIBE and UNSUBSCRIBE commands, PUBLISH, SPUBLISH and PUBSUB."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -22,7 +20,7 @@ NEW_SUBSCRIPTION: Final = SUBSCRIPTION + " denyoom"
 SHARD_CHANNELS: Final = "index:1>range:last-1/step1/limit0[not_key]"
 
 
-Change = Callable[[Session, bytes], None]
+type Change = Callable[[Session, bytes], None]
 
 
 def _change_each(session: Session, verb: bytes, names: list[bytes], change: Change, sharded: bool) -> object:

@@ -1,7 +1,5 @@
 """ACL roles, as in Valkey 9.2: named sets of permissions, which users get with the rule `role=NAME`."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.acl.acl_rules import RuleError

@@ -1,7 +1,5 @@
 """SHUTDOWN: stops the process, or aborts a shutdown that waits for replicas."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of

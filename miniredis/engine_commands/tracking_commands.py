@@ -1,7 +1,5 @@
 """The commands of client-side caching: CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

@@ -1,7 +1,5 @@
 """MULTI, EXEC, DISCARD, WATCH, UNWATCH."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.footprint import WITHOUT_VALUE

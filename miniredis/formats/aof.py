@@ -24,8 +24,6 @@ at most a twentieth of the file.  The manifest has a checksum too, and the size 
 (`#SIZE:<bytes>`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Final

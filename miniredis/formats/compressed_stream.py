@@ -5,8 +5,6 @@ compression_stream.h).  One frame of LZ4 or Zstandard follows.  Each frame begin
 choose the library; that is imported only then.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 anycrc computes it at several GB/s, but each call costs as much as a kB does in native/formats/crc64.h.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

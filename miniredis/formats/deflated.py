@@ -1,7 +1,5 @@
 """Holds a long, regular text in little memory until it is written: the pending entries of a stream."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterator
 

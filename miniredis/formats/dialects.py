@@ -4,8 +4,6 @@ miniredis logs each write in a form that means the same in its own dialect and i
 follow either.  So the earlier dialect is the choice for commands of an unknown writer.
 """
 
-from __future__ import annotations
-
 import re
 from enum import Enum, auto
 from typing import Final

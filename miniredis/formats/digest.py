@@ -4,8 +4,6 @@ A digest has 20 bytes and is an integer here.  `digest_xor` adds data whose orde
 data whose order does.
 """
 
-from __future__ import annotations
-
 from hashlib import sha1
 from typing import Final
 

@@ -5,8 +5,6 @@ everything before it, both little-endian.  The extension of a value follows it d
 after the value.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.crc64 import crc64

@@ -1,7 +1,5 @@
 """Exceptions of the codecs: invalid input, and incomplete input."""
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 

@@ -5,8 +5,6 @@ stream with many pending entries in memory, must not change while `is_live` is s
 into parts, which the codecs encode; the order of members and the compression of long strings may differ from theirs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import cast
 

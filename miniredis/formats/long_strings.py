@@ -4,8 +4,6 @@ A long string is compressed piece by piece.  LZF has no header and its reference
 row are a valid stream.  Its length comes first, so pieces that do not fit a small cache are compressed twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Final

@@ -4,8 +4,6 @@ cramjam decompresses only whole frames, and a snapshot may not fit into memory t
 a frame of its own.  A block may refer to the 64 kB before it: these go first, as a block without compression.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cramjam import DecompressionError, lz4

@@ -10,8 +10,6 @@ length in a row have not compressed, a snapshot may try only one in 32 strings o
 again once one has compressed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -24,8 +22,8 @@ MAX_DISTANCE: Final = 8192
 MAX_LITERALS: Final = 32
 MAX_MATCH: Final = 264
 
-Compress = Callable[[bytes, int], bytes | None]
-Decompress = Callable[[bytes, int], bytes | None]
+type Compress = Callable[[bytes, int], bytes | None]
+type Decompress = Callable[[bytes, int], bytes | None]
 
 
 def compress_in_python(data: bytes, limit: int) -> bytes | None:

@@ -11,8 +11,6 @@ of a file says how many bytes it had when it was closed; the last increment grow
 The first increments may be *segments* (persistence/checkpoints/checkpoints.py), which differ only by their names.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

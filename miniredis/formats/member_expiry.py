@@ -9,8 +9,6 @@ transaction around it; an unknown type would make a whole RDB file unreadable.  
   each member and its time.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.errors import FormatError

@@ -23,8 +23,6 @@ next save.  A module registers one `ModuleAux` with the registry of values:
 data.  formats/module_items.py defines the kinds of items.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 

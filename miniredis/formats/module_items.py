@@ -1,7 +1,5 @@
 """Typed items, which the data of modules consists of; other programs can skip them because each contains its kind."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.errors import FormatError, IncompleteError
@@ -14,7 +12,7 @@ MODULE_FLOAT: Final = 3
 MODULE_DOUBLE: Final = 4
 MODULE_STRING: Final = 5
 
-Item = int | float | bytes
+type Item = int | float | bytes
 
 
 def read_item(source: RdbSource) -> tuple[int, Item]:

@@ -4,8 +4,6 @@ Redis and Valkey must accept the stream and the files.  So a note is the message
 and an aux field in an RDB file; those servers ignore both.  Only a cluster node keeps notes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, cast
 

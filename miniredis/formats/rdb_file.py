@@ -5,8 +5,6 @@ for each kind of item and returns chunks.  rdb_versions.py lists the versions.  
 FormatError that names them; they are never skipped silently.  This module uses no files and no clock.
 """
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from miniredis.datatypes.records import StampRules

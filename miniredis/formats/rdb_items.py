@@ -4,8 +4,6 @@ They are None if they were not built; RdbSource, RdbSink, `listpack.encode` and 
 versions.  The tests compare both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -6,8 +6,6 @@ of 192 to 195 marks a string that is stored as an integer of 1, 2 or 4 bytes or 
 are little-endian.
 """
 
-from __future__ import annotations
-
 import struct
 from math import inf, isnan, nan
 from typing import Final

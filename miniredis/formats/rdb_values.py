@@ -1,7 +1,5 @@
 """The registry with the codecs of all built-in types."""
 
-from __future__ import annotations
-
 from miniredis.datatypes.arrays import ArrayValue
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.hashes import HashValue

@@ -7,8 +7,6 @@
 Versions of Redis are below 80.  The same type code can have different meanings in Redis and in Valkey.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 RDB_VERSION: Final = 10  # written by Redis 7.0, and by this server for all values that it supports

@@ -5,8 +5,6 @@ A `ValueCodec` saves and loads values (DUMP, RDB, full sync, MIGRATE), computes 
 (`datatypes.value`).  A loader can be resumed: large values load in steps, and from input that arrives in chunks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final

@@ -3,8 +3,6 @@
 a line that names the kind and its version, the content, CRC64 of both (8 bytes, little-endian)
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.crc64 import crc64

@@ -1,7 +1,5 @@
 """XXH3 hashes: 64 bits for DIGEST, SET and DELEX, 128 bits for the message IDs of streams."""
 
-from __future__ import annotations
-
 from typing import Final
 
 HALF: Final = (1 << 64) - 1

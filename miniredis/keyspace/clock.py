@@ -1,7 +1,5 @@
 """The clock and the counters that all databases of a server share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 

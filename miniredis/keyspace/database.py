@@ -4,8 +4,6 @@ The first lookup of an expired key deletes it and records the deletion as an eff
 until its primary sends DEL.  Values are `bytes`, `bytearray` or `Value`.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

@@ -8,8 +8,6 @@ Events do not tell which keys have changed.  As in Redis, some changes have no e
 commands break a WATCH without a change (an LTRIM of nothing).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

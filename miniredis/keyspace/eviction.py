@@ -5,8 +5,6 @@ candidates in a pool, and evicts the best one.  In a large keyspace, the samples
 that their waits for memory overlap.
 """
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from mypy_extensions import i64, mypyc_attr

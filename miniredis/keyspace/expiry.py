@@ -5,8 +5,6 @@ keys are due and `time_is_left()`.  Fields and members are found through volatil
 effects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final, cast

@@ -4,8 +4,6 @@ The rules are those for keys: a command that reads the value deletes what has ex
 it until its primary sends HDEL, SREM or ZREM; commands from the primary or the log see it unchanged.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final, cast
 

@@ -4,8 +4,6 @@ Every write of a hash asks while there is a search index, so the prefixes are no
 PATRICIA tree: a look-up reads one byte of the key at each fork, and compares only the prefix at which it ends.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import i64
 
 

@@ -1,7 +1,5 @@
 """The databases of a server and what they share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 

@@ -3,8 +3,6 @@
 Clients use the old data meanwhile, and it stays if the new data is damaged.  Both are in memory for that time.
 """
 
-from __future__ import annotations
-
 from miniredis.keyspace.database import EXPIRE_IGNORE, Database
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.slots import KeysBySlot

@@ -4,8 +4,6 @@ Monitoring tools ask often, so a sample is used again for up to a second: a comp
 other while the changes are too few to move an estimate.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final, cast
 

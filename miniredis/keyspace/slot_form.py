@@ -4,8 +4,6 @@ A string becomes SET or a part of MSET, and another small value becomes RESTORE.
 append-only file, so that neither server stops for it.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from typing import Final

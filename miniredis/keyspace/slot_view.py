@@ -3,8 +3,6 @@
 It gets the names of the keys and does not walk through the tables, so its work does not depend on the other slots.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final
 

@@ -4,8 +4,6 @@ A key's slot is CRC16 (XMODEM) of its name, or of the part between the first { a
 empty, so that related keys can be kept together.  Only a server in cluster mode keeps an index of keys by slot.
 """
 
-from __future__ import annotations
-
 from itertools import compress, islice
 from typing import Final
 

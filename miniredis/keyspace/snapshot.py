@@ -4,8 +4,6 @@ Both work in steps, and the caller moves the bytes.  The keyspace must not chang
 runs in a forked child, or takes all steps at once.  It is a view (view.py) that nothing disturbs.
 """
 
-from __future__ import annotations
-
 from errno import EIO
 from typing import Final
 

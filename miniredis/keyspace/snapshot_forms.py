@@ -3,8 +3,6 @@
 A form takes all that is not in keys (functions, data of modules) when it is created, at the moment of the snapshot.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final

@@ -4,8 +4,6 @@ Recording starts when such a policy is set or such a command first runs.  A key 
 when any key was last used before that, so its idle time is never too long.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

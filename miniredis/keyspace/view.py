@@ -12,8 +12,6 @@ in each bucket or key for that; here the position of the walk and the kept recor
 room for it.  And both make the writers of a large value wait until it is saved, which here only some types need.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Final, cast

@@ -3,8 +3,6 @@
 That time is not after the first expiry of an item.  It may be earlier, so renewing or removing an item costs nothing.
 """
 
-from __future__ import annotations
-
 from miniredis.datatypes.table import Table
 
 

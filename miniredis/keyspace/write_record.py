@@ -7,8 +7,6 @@ The commands give the same data at any time and under any settings.  So they hav
 at random, and spell out what a directive has decided.  Only the encoding of a value may differ.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final
 

@@ -4,8 +4,6 @@ Like Python's modules, the files are read when they are imported.  So a script n
 process has given up its rights or the package was replaced.
 """
 
-from __future__ import annotations
-
 import os
 from typing import Final
 

@@ -9,8 +9,6 @@ An exception in a module's code becomes an error reply and a traceback in the lo
 counts as invalid input: its text becomes the error reply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from types import CoroutineType
 
@@ -89,7 +87,7 @@ __all__ = [
 ]
 
 #: Arguments: database index, NOTIFY_ class, event name, key.
-EventListener = Callable[[int, int, bytes, bytes], None]
+type EventListener = Callable[[int, int, bytes, bytes], None]
 
 
 class LoadRefused(Exception):

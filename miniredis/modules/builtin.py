@@ -6,8 +6,6 @@ the build stored in `commands.json`; without that file it imports the package.  
 out.
 """
 
-from __future__ import annotations
-
 import importlib
 from importlib.util import find_spec
 from typing import Final

@@ -1,7 +1,5 @@
 """The MODULE commands, which load and unload modules at run time if enable-module-command allows it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

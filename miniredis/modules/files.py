@@ -1,7 +1,5 @@
 """Load a module from a Python file: `loadmodule ./stock.py`."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import sys

@@ -3,8 +3,6 @@
 The codes allow a server without the module to skip the value.  An end code follows the last item.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

@@ -9,8 +9,6 @@ until first used.  They can also be loaded by name; unloading then makes them un
 of the libraries that they replace, such as `rejson.so`, only applies its arguments.
 """
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable
 from functools import partial

@@ -5,8 +5,6 @@ does.  A slow one is therefore asked only after so many uses that each bears a s
 last result counts.  It is kept beside the value, whose attributes belong to the module.
 """
 
-from __future__ import annotations
-
 import gc
 import weakref
 from collections.abc import Callable

@@ -6,8 +6,6 @@ requests to it; a request is refused if the sum would be further ahead of the pr
 time is stored in microseconds, as a plain string that expires at that time, so an idle key uses no memory.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_int

@@ -3,8 +3,6 @@
 The limits of their numbers are not checked.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.directive import Directive

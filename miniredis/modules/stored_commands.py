@@ -4,8 +4,6 @@ COMMAND and ACL CAT list all commands; importing every module for that would blo
 second.  The build writes commands.json (tools/module_commands.py); if the file is missing, the modules are imported.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from functools import cache

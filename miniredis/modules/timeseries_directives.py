@@ -3,8 +3,6 @@
 The names are those of Redis 8; names with a dot are our own.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.directive import Directive

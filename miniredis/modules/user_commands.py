@@ -8,8 +8,6 @@ The command itself is never replayed, because replicas and the append-only file 
 what to replay is replayed as the values of the command's keys, and of others that it has changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from types import CoroutineType

@@ -1,7 +1,5 @@
 """Converts the Python values that a user's command returns into the types that the encoder and scripts know."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, MappingView, Sequence, Set
 from itertools import chain
 from typing import Final

@@ -4,8 +4,6 @@ A type has a name of nine letters, digits, - or _ and an encoding version (0 to 
 that identifies the type in RDB data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

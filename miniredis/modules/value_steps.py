@@ -4,8 +4,6 @@ The items of a value are first taken out of it, and then compressed and written.
 value, so its writers never wait for a disk or a replica.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Iterator
 

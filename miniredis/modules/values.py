@@ -4,8 +4,6 @@ An author writes `save` and `load`; copying, memory size, digest and replay are 
 overrides them.  This module is compiled, so that the type of a built-in module can be a compiled class too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import ClassVar, Final
 

@@ -1,7 +1,5 @@
 """Directives of vector sets, separate from their code because CONFIG needs them before that is imported."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.directive import Directive

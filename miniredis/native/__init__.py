@@ -42,8 +42,6 @@ pools, and releases three of the four pages of each free pool.  It does nothing 
 another form.  The same test file fails if the pages stay, or if Python cannot use such a pool again.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from types import ModuleType
 from typing import Any, Final

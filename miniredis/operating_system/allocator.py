@@ -3,8 +3,6 @@
 `app/reclaiming/free_pages.py` decides when, and gives the reasons.
 """
 
-from __future__ import annotations
-
 import ctypes
 import re
 import sys

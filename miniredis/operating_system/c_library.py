@@ -1,7 +1,5 @@
 """Finds functions of the C library on Linux and macOS."""
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from functools import cache

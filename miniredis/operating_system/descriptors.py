@@ -4,8 +4,6 @@ A daemon closes all descriptors, and their numbers then go to its own files.  To
 send the daemon's writes to another file, or nowhere.  So a descriptor is used only while it has its first identity.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 from collections.abc import Callable, Container

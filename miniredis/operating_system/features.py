@@ -1,7 +1,5 @@
 """What a system offers beyond files and TCP, and which reactor suits it."""
 
-from __future__ import annotations
-
 import os
 import sys
 from enum import Enum

@@ -7,8 +7,6 @@ Code that uses them must keep the rules of Windows, which tests/windows/file_rul
 - A folder cannot be renamed or deleted while a file in it is open.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -3,8 +3,6 @@
 This is limited by the machine and by control groups (a container, or MemoryMax= of systemd).
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

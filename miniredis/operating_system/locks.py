@@ -4,8 +4,6 @@ A lock belongs to the open file, so it also separates two threads of one process
 process.  It does not keep anybody from reading or writing the file.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from enum import Enum, auto

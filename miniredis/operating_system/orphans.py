@@ -4,8 +4,6 @@ Another thread may fork at any moment, and its child then keeps a copy of each p
 of a pipe.  That rules out `subprocess`, which waits for the end of one; it is used only on Windows, which has no fork.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -3,8 +3,6 @@
 Redis and Valkey take no lock, so these are the only signs that one of them is running in a folder.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """What this process uses and may use: memory, processor time, open files."""
 
-from __future__ import annotations
-
 import ctypes
 import mmap
 import os

@@ -4,8 +4,6 @@ Unlike those of `locks`, these locks are the open file itself.  On Windows they 
 LockFileEx cannot be passed to another process.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -1,7 +1,5 @@
 """Signals.  Windows has only those of its console: Ctrl-C, Ctrl-Break, and the closing of the window."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Waits for sockets and sets their options."""
 
-from __future__ import annotations
-
 import errno
 import os
 import select
@@ -116,7 +114,7 @@ def _keepalive_options(keepalive_s: int) -> list[tuple[int, int]]:
 
 
 #: Takes a timeout in milliseconds, and returns something true if its socket has data or has ended.
-Poll = Callable[[int], object]
+type Poll = Callable[[int], object]
 
 
 def input_poll(descriptor: int) -> Poll | None:

@@ -1,7 +1,5 @@
 """Writes to syslog, where there is one: see `Feature.SYSLOG`."""
 
-from __future__ import annotations
-
 import sys
 
 if sys.platform != "win32":

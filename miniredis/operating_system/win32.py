@@ -1,7 +1,5 @@
 """Functions of kernel32.dll that Python does not offer, by Microsoft's reference of the Win32 API."""
 
-from __future__ import annotations
-
 import sys
 
 assert sys.platform == "win32"  # mypy skips the rest for other systems

@@ -4,8 +4,6 @@ Python's `select.select` takes 512 on Windows, but that is only the size of its 
 and that many sockets.  WSAPoll is not used, because before Windows 10 2004 it does not report a failed connect.
 """
 
-from __future__ import annotations
-
 import sys
 
 assert sys.platform == "win32"  # mypy skips the rest for other systems
@@ -31,7 +29,7 @@ class HasDescriptor(Protocol):
     def fileno(self) -> int: ...
 
 
-FileDescriptorLike = int | HasDescriptor
+type FileDescriptorLike = int | HasDescriptor
 
 
 class WideSelector(BaseSelector):

@@ -1,7 +1,5 @@
 """The directory of the append-only files: its manifest, new files, and those that can be deleted."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import suppress

@@ -15,8 +15,6 @@ counts, so the system must copy their pages.  Without compiled code, or with `ao
 every value through Python.
 """
 
-from __future__ import annotations
-
 import gc
 import mmap
 import os
@@ -59,7 +57,7 @@ class Progress:
         self._shared.close()
 
 
-Work = Callable[[Progress], None]
+type Work = Callable[[Progress], None]
 
 
 class Child:

@@ -1,7 +1,5 @@
 """SAVE, BGSAVE, LASTSAVE, BGREWRITEAOF."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from miniredis.commands.context import Context

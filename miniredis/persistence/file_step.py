@@ -4,8 +4,6 @@ If the server cannot wait for the thread, it calls `complete`: that runs the ope
 waits for it if it has.  The thread then has nothing left to do.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Callable
 from threading import Lock

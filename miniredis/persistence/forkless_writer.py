@@ -4,8 +4,6 @@ One piece is in the thread at a time.  While the disk is slow the output of the 
 and then slows the writers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from threading import Lock

@@ -3,8 +3,6 @@
 A server without Lua stores their source code unchanged, and writes it to the next file, so that nothing is lost.
 """
 
-from __future__ import annotations
-
 from miniredis.dispatch.hooks import ScriptHooks
 from miniredis.formats.errors import FormatError
 from miniredis.resp.errors import ReplyError

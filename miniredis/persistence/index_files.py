@@ -10,8 +10,6 @@ it needs no fork, and a failure to write it is only logged.
     while the log is on     the same, when a start after a kill would have much to index
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial

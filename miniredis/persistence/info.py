@@ -1,7 +1,5 @@
 """The persistence section of INFO."""
 
-from __future__ import annotations
-
 from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.persistence.checkpoints import policy
@@ -10,7 +8,7 @@ from miniredis.persistence.forkless_writer import ForklessWriter
 from miniredis.persistence.persistence import Persistence
 from miniredis.persistence.writers import method_of
 
-Fields = list[tuple[str, object]]
+type Fields = list[tuple[str, object]]
 
 
 def _status(good: bool) -> str:

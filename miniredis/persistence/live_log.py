@@ -10,8 +10,6 @@ all files at a stop.  With `always`, and in a database of `miniredis.open`, it a
 write, and disconnects the clients that wait for it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import suppress

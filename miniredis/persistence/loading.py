@@ -24,8 +24,6 @@ When it loads an append-only file, the server
   the manifest may have lost lines.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Callable, Iterator
 from contextlib import suppress

@@ -6,8 +6,6 @@
 Names and sizes alone would not do, since the logs of two servers often agree in them.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from binascii import crc32

@@ -7,8 +7,6 @@ not synced, and other servers do not renew it.  So it counts only if the files s
 it the manifest is guessed from the names, and the user must accept what may go wrong.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from dataclasses import dataclass

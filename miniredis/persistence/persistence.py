@@ -7,8 +7,6 @@
 This module does not use the reactor: `in_thread` provides threads, and the engine provides the time.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from functools import partial

@@ -3,8 +3,6 @@
 A command stands in backquotes, ready to be pasted.  Remedies that lose less come first.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from itertools import count, filterfalse

@@ -1,7 +1,5 @@
 """Connects persistence to the reactor: a thread for file operations, and loading in steps after the port is open."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

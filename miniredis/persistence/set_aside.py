@@ -1,13 +1,11 @@
 """Keeps the old data while new data is loaded, and restores it if the new data is damaged."""
 
-from __future__ import annotations
-
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.module_aux import ModuleAux
 from miniredis.keyspace.replacement import ReplacementData
 from miniredis.persistence.functions import StoredFunctions
 
-ModuleData = list[tuple[ModuleAux, list[tuple[int, object]]]]
+type ModuleData = list[tuple[ModuleAux, list[tuple[int, object]]]]
 
 
 def saved_module_data(engine: Engine) -> ModuleData:

@@ -13,8 +13,6 @@ The note and an RDB file cannot be replaced in one step.  So the note is *suspen
 suspended, empty or torn note says nothing, and a start after a crash then loads the log.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import Final, NamedTuple

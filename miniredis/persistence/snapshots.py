@@ -5,8 +5,6 @@ background (writers.py).  `poll`, called ten times per second, detects its end, 
 the save points.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

@@ -29,8 +29,6 @@ files from its manifest (aof_files.py).  Nothing changes that choice later: load
 that cannot be loaded ends the start, with the advice of remedies.py.
 """
 
-from __future__ import annotations
-
 import os
 from enum import Enum, auto
 from typing import Final

@@ -3,8 +3,6 @@
 plan_load -> Loading.step... -> finish_load
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import Final

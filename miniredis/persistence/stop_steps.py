@@ -1,7 +1,5 @@
 """Runs the steps of a stop so that a defect in one cannot cost the data, or keep the process alive."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Final
 
@@ -11,7 +9,7 @@ from twisted.python.failure import Failure
 from miniredis.dispatch.executor import Engine
 
 #: What a step does, for the log, and its function.
-StopStep = tuple[str, Callable[[], object]]
+type StopStep = tuple[str, Callable[[], object]]
 #: A step that takes longer is given up.  systemd waits 90 seconds by default, and the data must be saved by then.
 STEP_TIMEOUT_S: Final = 30
 

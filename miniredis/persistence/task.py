@@ -3,8 +3,6 @@
 The generator yields None where a time slice may end, a DiskRead or FileStep for a thread, and PAUSE.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Final

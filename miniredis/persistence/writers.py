@@ -1,7 +1,5 @@
 """Starts whatever writes a snapshot in the background: a forked child, or the server itself, in slices."""
 
-from __future__ import annotations
-
 import errno
 import itertools
 import os
@@ -17,7 +15,7 @@ from miniredis.keyspace.snapshot_forms import Form
 from miniredis.persistence.child import Child, Progress, may_fork, start_child
 from miniredis.persistence.forkless_writer import ForklessWriter, SnapshotFile
 
-Writer = Child | ForklessWriter
+type Writer = Child | ForklessWriter
 NO_MEMORY: Final = "not enough memory for a child process"
 #: Tell the temporary files of one process apart, which may run several servers.
 _NUMBERS: Final = itertools.count(1)

@@ -1,7 +1,5 @@
 """A blocking client that leaves out redis-py's loop of retries and its metrics while neither is in use."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from redis import exceptions

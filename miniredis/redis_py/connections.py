@@ -4,8 +4,6 @@ The methods that send and receive stay those of redis-py, with their timeouts, e
 a tracer or a mock has replaced one that the shortcut would leave out.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from miniredis.operating_system.sockets import Poll, input_poll

@@ -4,8 +4,6 @@ A signal handler can raise anywhere, as those for Ctrl-C and for the time limits
 connection if that happens while it sends or reads, but not in between.  The reply would then answer the next call.
 """
 
-from __future__ import annotations
-
 from types import TracebackType
 
 from redis.exceptions import RedisError

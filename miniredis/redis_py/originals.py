@@ -1,7 +1,5 @@
 """Tells whether a tracer or a mock has replaced a method that a shortcut would not call."""
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from operator import attrgetter
@@ -12,7 +10,7 @@ LIBRARIES: Final = ("redis.", "valkey.")
 #: Those of an object with `__slots__`, which cannot be patched.
 NO_ATTRIBUTES: Final[dict[str, object]] = {}
 #: A class, and names of methods with blanks between them.
-Part = tuple[Any, str]
+type Part = tuple[Any, str]
 
 
 class Originals:

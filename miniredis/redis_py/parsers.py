@@ -5,8 +5,6 @@ timeouts and errors, are those of redis-py.  They decline every reply while a tr
 redis-py's parser.  The parsers of hiredis are quick as they are.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any, Final
 

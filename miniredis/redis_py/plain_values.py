@@ -4,8 +4,6 @@ Both functions return None for anything unusual, and the caller then lets redis-
 other encodings and long values behave as the installed version has it.  native/resp/plain_values.c is the version in C.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -21,7 +19,7 @@ UTF_8: Final = ("utf-8", "utf8", "UTF-8")
 STATUS, NULL, DOUBLE, INTEGER, BULK, ARRAY, SET, MAP, LINE_FEED, SPACE = b"+_,:$*~%\n "
 
 #: A value, and the position after it.
-Parsed = tuple[object, int]
+type Parsed = tuple[object, int]
 
 
 def pack_request_in_python(arguments: tuple[object, ...]) -> bytes | None:

@@ -5,8 +5,6 @@ connection, with listeners or metrics, and while a tracer or a mock has replaced
 A pool sends nothing, so it cannot repeat a command.  It closes a connection that an interrupted call gives back.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from functools import wraps

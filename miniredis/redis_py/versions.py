@@ -1,7 +1,5 @@
 """When the shortcuts may be taken.  They read private attributes of redis-py, so only tested versions get them."""
 
-from __future__ import annotations
-
 import sys
 from typing import Any, Final
 

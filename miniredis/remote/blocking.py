@@ -4,8 +4,6 @@ An export reads millions of short values, and `ReplyParser` takes several steps 
 splits all received bytes at once, and takes the values of an array with one slice.  It leaves RESP3 to the parser.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Sequence
 from typing import Any, Final

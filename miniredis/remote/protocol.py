@@ -3,8 +3,6 @@
 Subclasses decide how to log in, how long to wait, and what becomes of requests when the connection ends.
 """
 
-from __future__ import annotations
-
 import typing
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Finds the node of a cluster for a command: the map of slots, MOVED and ASK.  A node is whatever the caller uses."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple

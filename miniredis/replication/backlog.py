@@ -13,8 +13,6 @@ more memory, and freed memory was not returned to the system.  Commands are enco
 and those of a turn are copied from there once, for all replicas.
 """
 
-from __future__ import annotations
-
 import mmap
 from collections.abc import Callable
 from typing import Final

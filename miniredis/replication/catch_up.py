@@ -4,8 +4,6 @@ The stream waits behind long reads, a snapshot and the disk.  It cannot be appli
 and transaction would be mixed with those of the stream.  So this rule applies it during the command's admission.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.commands.declaration import PROMOTES, Command

@@ -3,8 +3,6 @@
 For users: REPLICAOF, SLAVEOF, ROLE, FAILOVER, WAIT and WAITAOF.  For replicas: SYNC, PSYNC and REPLCONF.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

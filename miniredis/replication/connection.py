@@ -13,8 +13,6 @@ If the primary's data cannot be loaded, or one of its commands fails here, CONNE
 ten times a second, and connections and timers are passed in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum
 from typing import Final

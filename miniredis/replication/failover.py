@@ -6,8 +6,6 @@ NO_FAILOVER --begin: pause writes--> WAITING_FOR_SYNC --target has all data--> F
                                               the target accepted PSYNC ... FAILOVER (we are its replica), or refused
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -11,8 +11,6 @@ Valkey 9 receives data with expiring hash fields in its own RDB format (`VALKEY0
 RESTORE is replicated without these times, and HPEXPIREAT then sets them.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.clients.client_limits import REPLICA

@@ -8,8 +8,6 @@
 If the primary does not support PSYNC, SYNC is sent instead.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The answers of replication to the periodic check (app/checklist.py).  The other modules only note facts."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator

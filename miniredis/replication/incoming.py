@@ -16,8 +16,6 @@ keys; then our data is deleted and the snapshot is loaded.
 Loading is done in slices: call `step` until it returns True, then `put_in_place`.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final
 

@@ -1,13 +1,11 @@
 """The replication fields of INFO, and the reply of ROLE; sentinels and monitoring tools read these names."""
 
-from __future__ import annotations
-
 from miniredis.dispatch.roles import ReplicaState
 from miniredis.replication.connection import LinkState
 from miniredis.replication.primary_link import PrimaryLink
 from miniredis.replication.replication import ServerReplication
 
-Fields = list[tuple[str, object]]
+type Fields = list[tuple[str, object]]
 
 
 def provide_info(replication: ServerReplication) -> None:

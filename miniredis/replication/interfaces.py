@@ -4,8 +4,6 @@ service.py and link.py implement them with the reactor, a forked child and files
 and a Clock.  No command waits for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum, auto
 

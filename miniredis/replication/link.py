@@ -1,7 +1,5 @@
 """TCP connections to a primary over Twisted, with the configured keepalive and source address."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from twisted.internet import tcp

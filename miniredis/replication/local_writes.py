@@ -3,8 +3,6 @@
 The primary knows nothing of these keys and never sends their DEL, so the replica deletes them itself when they expire.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from typing import Final
 

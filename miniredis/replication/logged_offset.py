@@ -6,8 +6,6 @@ commands after the last one.  That is exact after a regular stop.  After a crash
 because an idle server leaves its disk alone.  After a start with older files the offset is lower, and rightly so.
 """
 
-from __future__ import annotations
-
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.replying import Replying
 from miniredis.formats.aof import offset_line

@@ -6,8 +6,6 @@ A miniredis replies with *facts* about itself, such as `OK psync=1 databases=16`
 In a healthy installation no trial gets an error reply, since the peer would count it and put it into its ACL LOG.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum

@@ -4,8 +4,6 @@ Replicas that have replicas themselves use it, too, but do not send pings: these
 module does not use the reactor itself: `tick` is called ten times a second, and `pump` after `schedule`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

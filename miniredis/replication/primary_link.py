@@ -1,7 +1,5 @@
 """The replica's side of replication: handshake, snapshot and stream of our primary."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.clients.session import Session

@@ -1,7 +1,5 @@
 """The kinds of standing problems that replication meets."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.older_peers import TOO_OLD, UPGRADE

@@ -6,8 +6,6 @@ SEND_SNAPSHOT    the snapshot is being sent
 ONLINE           the stream is sent: immediately after +CONTINUE; after a streamed snapshot with the first ack
 """
 
-from __future__ import annotations
-
 from miniredis.dispatch.clients.session import REPLY_OFF, Session
 from miniredis.dispatch.roles import ReplicaState
 from miniredis.replication.backlog import Reader

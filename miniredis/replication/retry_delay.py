@@ -4,8 +4,6 @@ After a lost connection it tries again after a second.  If the primary's data ca
 fails here, the next attempt would fail as well and cost the primary a snapshot, so the delay grows each time.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 #: The first delays; they are doubled each time, up to the longest.

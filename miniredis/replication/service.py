@@ -4,8 +4,6 @@ A child writes to a pipe or to a file.  Files for received snapshots are unlinke
 sending when they are complete.  So no file remains, unless the server is killed while one is written.
 """
 
-from __future__ import annotations
-
 import errno
 import itertools
 import os
@@ -53,9 +51,9 @@ class Child(Protocol):
 
 #: Runs (work, time in seconds, descriptor) in a forked child, which keeps only this descriptor (-1: none).  May raise
 #: OSError.
-StartChild = Callable[[Callable[[], None], int, int], Child]
+type StartChild = Callable[[Callable[[], None], int, int], Child]
 #: Whether there is enough memory to fork a process of this size in bytes.
-MayFork = Callable[[int], bool]
+type MayFork = Callable[[int], bool]
 
 
 class Writers(Protocol):

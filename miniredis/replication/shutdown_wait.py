@@ -1,7 +1,5 @@
 """Shutdown of a primary: pauses writes for up to `shutdown-timeout`, until its replicas have all data."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -9,8 +9,6 @@ are read from the disk.  If it fails halfway all the same, the data is *torn*: t
 client may read it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

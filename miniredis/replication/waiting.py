@@ -1,7 +1,5 @@
 """WAIT and WAITAOF: clients that wait until replicas have received writes, or have them on disk."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.commands.context import NOT_READY, Context

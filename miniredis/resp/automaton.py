@@ -6,8 +6,6 @@ walks sets of its states, one set for each *symbol* (a byte or a code point).  T
 that a DFA is built on demand.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from itertools import chain, islice
 from typing import Final, NamedTuple
@@ -41,7 +39,7 @@ class State(NamedTuple):
 
 
 #: A part of a pattern: it is entered at its first state, and has matched at the place after its last.
-Fragment = tuple[State, ...]
+type Fragment = tuple[State, ...]
 EMPTY: Final[Fragment] = ()
 
 
@@ -85,7 +83,7 @@ def repeat(part: Fragment, least: int, most: int) -> Fragment:
 
 
 #: The next set (None if the pattern has matched), the kind of the symbol, and the number of states visited.
-_Step = tuple[frozenset[int] | None, int, int]
+type _Step = tuple[frozenset[int] | None, int, int]
 
 
 class Automaton:

@@ -4,8 +4,6 @@ The tests compare both versions.  `split_requests` exists in C only: without it,
 one.
 """
 
-from __future__ import annotations
-
 from binascii import crc_hqx
 from collections.abc import Callable
 from typing import Any, Final
@@ -21,7 +19,7 @@ REPLY_CLASSES: Final[tuple[type, ...]] = (Status, MapReply, SetReply)
 
 #: (data, position, most, max_bulk, out) -> position after the parsed requests, which are added to `out`.  It parses
 #: complete requests in canonical spelling and stops at any other.
-SplitRequests = Callable[[bytes, int, int, int, list[list[bytes]]], int]
+type SplitRequests = Callable[[bytes, int, int, int, list[list[bytes]]], int]
 
 
 def share_name_in_python(name: bytes) -> bytes:

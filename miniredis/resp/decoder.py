@@ -6,8 +6,6 @@ parsed twice.  The limits are Redis's: 64 KiB for a line, `max_bulk` for an argu
 authentication 10 arguments of 16 KiB.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Final
@@ -45,7 +43,7 @@ DOLLAR: Final = 36
 
 #: (descriptor, buffer, position, count, extra) -> number of bytes received, 0 at the end, -1 if none are available.  Up
 #: to `extra` bytes after `count` are received and dropped.
-ReceiveInto = Callable[[int, bytes | bytearray, int, int, int], int]
+type ReceiveInto = Callable[[int, bytes | bytearray, int, int, int], int]
 
 
 class RequestDecoder:

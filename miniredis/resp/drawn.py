@@ -4,8 +4,6 @@
 encoded once, and the engine asks for the next piece of the reply when the last one was sent.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

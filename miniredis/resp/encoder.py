@@ -4,8 +4,6 @@ Chunks are appended to a list, which the connection joins once per turn.  Freque
 are removed from simple strings and errors here and nowhere else.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.bytework import IS_NATIVE, REPLY_CLASSES, encode_bulk, encode_plain

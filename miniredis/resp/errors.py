@@ -4,8 +4,6 @@ Commands raise these errors and the engine turns them into replies.  The first w
 and INFO errorstats distinguish errors.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 

@@ -11,8 +11,6 @@ The flags are those of COMMAND INFO: one of RO, RW, OW, RM, then access, update,
 incomplete, variable_flags.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 INDEX: Final = 0

@@ -5,8 +5,6 @@ other byte for itself.  In single quotes, only \\' is an escape.  A closing quot
 end of the line.  A NUL byte ends the line, as in C.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 _SPACES: Final = b" \t\n\r\x0b\x0c"  # skipped before a word

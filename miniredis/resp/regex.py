@@ -5,8 +5,6 @@ POSIX extended syntax, with the additions of Redis's library TRE: `|`, `( )`, `(
 `\\x41`, `\\Q...\\E`, `(?i)`.  There are no back references.  The texts of errors are those of TRE.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

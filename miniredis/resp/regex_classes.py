@@ -1,7 +1,5 @@
 """The named classes of characters in the regular expressions of JSONPath."""
 
-from __future__ import annotations
-
 import string
 import unicodedata
 from collections.abc import Callable
@@ -10,7 +8,7 @@ from typing import Final
 from miniredis.resp.automaton import BadPattern
 
 #: Returns whether a character matches.
-Accepts = Callable[[str], bool]
+type Accepts = Callable[[str], bool]
 
 _ASCII: Final = "".join(map(chr, range(128)))
 #: The members of `[[:name:]]`.

@@ -3,8 +3,6 @@
 The encoder writes each of them in RESP2 and RESP3, so that a command need not know the protocol version.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

@@ -6,8 +6,6 @@ anywhere, and no byte is parsed twice.  Memory grows with the bytes received, ne
 is limited.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.errors import ProtocolError, ReplyError

@@ -1,7 +1,5 @@
 """The `bit` library for scripts: operations on 32-bit integers, as in LuaBitOp."""
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 

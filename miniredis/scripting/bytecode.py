@@ -8,8 +8,6 @@ functions stay as they are: they may recurse without limit.
 The layout is that of ldump.c for a 64-bit little-endian machine; chunks with another layout are not changed.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 #: Version 5.1, format 0, little-endian; sizes of int, size_t, instruction and number; numbers are doubles.

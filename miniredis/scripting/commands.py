@@ -1,7 +1,5 @@
 """EVAL, EVALSHA, their read-only variants, and SCRIPT."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_int

@@ -1,7 +1,5 @@
 """Connects scripting to an engine and to the context of commands."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from miniredis.commands.context import Context

@@ -5,8 +5,6 @@ or `err`.  Null is false in RESP2 and nil in RESP3.  RESP3 also has maps, sets, 
 tables with a field that names the type.
 """
 
-from __future__ import annotations
-
 from math import copysign
 from typing import Final
 

@@ -1,7 +1,5 @@
 """FUNCTION, FCALL, FCALL_RO."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import session_of

@@ -4,8 +4,6 @@ A library is loaded by running its code, which registers functions.  Existing li
 succeeded; if loading fails, they stay as they were.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.hooks import FunctionLibraries

@@ -1,7 +1,5 @@
 """The interface between a sandbox and its host: what a script can call, and how it can end."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

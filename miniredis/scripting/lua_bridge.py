@@ -4,8 +4,6 @@ For each call, lupa creates a tuple and an object per argument, and releases and
 avoids that.  It uses the same Lua state, through the Lua functions that lupa's library exports.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, Protocol
 

@@ -1,7 +1,5 @@
 """The state of a running script, and the checks before it starts and before each of its commands."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.declaration import MAY_REPLICATE, NOSCRIPT, STALE, WRITE, Command

@@ -5,8 +5,6 @@ same checks as in Redis.  After `busy-reply-threshold`, the runner sets GATE_BUS
 serves other clients while the script continues.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -5,8 +5,6 @@ would get the exception as an object.  The size of everything passed to Lua is c
 fails outside a protected call would end the process.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from struct import calcsize
@@ -54,7 +52,7 @@ ERROR: Final = 1
 KILL: Final = 2
 REPLY: Final = 3
 ERROR_REPLY: Final = 4
-LuaFunction = Callable[..., object]
+type LuaFunction = Callable[..., object]
 
 _bytecode_of: Final[dict[bytes, bytes]] = {}
 

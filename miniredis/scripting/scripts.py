@@ -4,8 +4,6 @@ A limited number of scripts from EVAL is kept; the least recently used ones are 
 until SCRIPT FLUSH.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.keyspace.clock import MemoryCount

@@ -1,7 +1,5 @@
 """The first line of a script or library, `#!lua name=... flags=...`, with quotes as in inline commands."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.errors import ReplyError, error

@@ -4,8 +4,6 @@ Formats: `>` `<` byte order, `!n` alignment, `x` a padding byte, `b` `B` `h` `H`
 floats, `s` a zero-terminated string, `cn` n characters (`c0`: the previous number is the length).
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 

@@ -4,8 +4,6 @@ An *objection* rules a replica out.  Whatever only makes one replica worse than 
 never in a verdict: a sentinel must not warn of a failover that it would make.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import StrEnum
 from typing import Final

@@ -1,7 +1,5 @@
 """The commands of a sentinel: SENTINEL, and its own versions of PUBLISH, INFO and ROLE."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

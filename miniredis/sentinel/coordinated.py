@@ -5,8 +5,6 @@ becomes its replica and promotes it.  The sentinel then waits for the outcome as
 until the new primary is announced and their connections are closed, so that they reconnect to it.
 """
 
-from __future__ import annotations
-
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel.instances import Instance, OnReply
 from miniredis.sentinel.state import AFTER_ROLE_CHANGE, Sentinel, ignore

@@ -13,8 +13,6 @@ With min-sync-replicas the selected replica stays one until it has every acknowl
 itself, fence_slaves follows select_slave (fencing.py).
 """
 
-from __future__ import annotations
-
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel import coordinated, fencing
 from miniredis.sentinel.candidates import select_replica, worth

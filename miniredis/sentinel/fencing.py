@@ -6,8 +6,6 @@ nothing more, and then reads their offsets.  If all but N of the members have an
 every acknowledged write; a replica with that offset is promoted, or nobody.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.sentinel.information import read_information

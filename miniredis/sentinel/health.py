@@ -3,8 +3,6 @@
 The other modules only note facts in the state, such as the last failure of a link.  This one judges them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from typing import Final

@@ -5,8 +5,6 @@ Every two seconds a sentinel publishes one on each monitored server, and sends o
     ip,port,run id,current epoch,name of the primary,its ip,its port,its config epoch
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.numbers import parse_int64

@@ -1,7 +1,5 @@
 """Parses the fields of INFO that a sentinel needs."""
 
-from __future__ import annotations
-
 from miniredis.resp.numbers import parse_int64
 from miniredis.sentinel.instances import Role, SyncFacts
 

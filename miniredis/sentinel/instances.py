@@ -4,8 +4,6 @@ watch.py, quorum.py and failover.py change them.  All times are those of `Sentin
 in replies, events and the configuration are Redis's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -54,7 +52,7 @@ class Reconfiguration(StrEnum):
 
 
 #: Gets the value of a reply: bytes, int, None, a list or `ReplyError`.  Not called if the connection ends first.
-OnReply = Callable[[object], None]
+type OnReply = Callable[[object], None]
 
 
 class Channel(Protocol):

@@ -3,8 +3,6 @@
 Opening a connection has a timeout.  An exception in a callback is logged and closes that connection only.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 
@@ -21,7 +19,7 @@ from miniredis.server.outgoing import OutgoingProtocol, describe_failure
 CONNECT_TIMEOUT_S = 2.0
 
 #: Logs an exception: (what failed, exception).
-LogDefect = Callable[[str, BaseException], None]
+type LogDefect = Callable[[str, BaseException], None]
 
 
 class TcpChannel(ClientProtocol[Request], OutgoingProtocol):

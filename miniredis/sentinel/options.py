@@ -3,8 +3,6 @@
 The same table parses and writes the lines of the configuration file.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from enum import Enum, auto

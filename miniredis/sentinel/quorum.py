@@ -8,8 +8,6 @@
 A vote is for one epoch: a sentinel gives at most one in each, written to disk before it is sent.
 """
 
-from __future__ import annotations
-
 from miniredis.resp.numbers import parse_int64
 from miniredis.sentinel.candidates import has_better_replica
 from miniredis.sentinel.instances import FailoverStep, Instance, Role

@@ -5,8 +5,6 @@ sentinel queues a promotion on a connection of its own, and closes the connectio
 would need rights that the user of a sentinel usually lacks.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

@@ -1,12 +1,10 @@
 """The replies of SENTINEL PRIMARIES, REPLICAS and SENTINELS and of INFO, with Redis's fields."""
 
-from __future__ import annotations
-
 from miniredis.resp.replies import MapReply
 from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.state import Sentinel
 
-Fields = list[tuple[str, object]]
+type Fields = list[tuple[str, object]]
 
 
 def describe_instance(sentinel: Sentinel, instance: Instance, now_ms: int) -> MapReply:

@@ -5,8 +5,6 @@ status.  As in Redis, a script that exits with 1 is retried with growing delays;
 too long and is killed, is not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -17,9 +15,9 @@ MAX_RUNNING: Final = 16
 MAX_TRIES: Final = 10
 
 #: Starts argv and returns the pid; raises `OSError`.
-StartScript = Callable[[list[bytes]], int]
+type StartScript = Callable[[list[bytes]], int]
 #: Reports a failure: (event, text).
-Report = Callable[[str, str], None]
+type Report = Callable[[str, str], None]
 
 
 class Job:

@@ -5,8 +5,6 @@ tick returns nothing and logs its exceptions.  In addition, a watchdog with its 
 stops.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import subprocess

@@ -5,8 +5,6 @@ the state.  The other modules change this state: watch.py (connections, replies,
 votes), failover.py and commands.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final, Protocol

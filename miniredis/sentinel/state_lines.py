@@ -3,8 +3,6 @@
 The format is that of redis-sentinel, so that both can use the same file.  `keeps-writes` is a comment there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -22,7 +20,7 @@ _FIRST: Final = ("myid", "deny-scripts-reconfig", *GLOBAL_OPTIONS)
 
 _PASSWORDS: Final = NAMED["sentinel"].password_options
 
-_Reader = Callable[[Sentinel, list[bytes], int], None]
+type _Reader = Callable[[Sentinel, list[bytes], int], None]
 
 
 class _Wrong(Exception):

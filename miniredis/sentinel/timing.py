@@ -1,7 +1,5 @@
 """Periods and limits of a sentinel in milliseconds; SENTINEL DEBUG shows and changes them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 #: Names, order and defaults as in SENTINEL DEBUG of Redis.

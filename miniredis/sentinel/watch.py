@@ -5,8 +5,6 @@
 Everything else happens when a reply or a hello arrives.
 """
 
-from __future__ import annotations
-
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Status
 from miniredis.sentinel import failover, quorum

@@ -1,7 +1,5 @@
 """Gives an accepted connection the hub's transport and a protocol of its factory.  This module is compiled."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from miniredis.server.hub_loop import READABLE, Hub

@@ -4,8 +4,6 @@ An address is an object of Twisted, or the tuple that the module `socket` has fo
 tuple, which is quicker to read.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress

@@ -5,8 +5,6 @@ polled without waiting, and their requests run at once.  Only the client of the 
 timers and threads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import Any

@@ -1,7 +1,5 @@
 """The clock that times commands.  In C (native/server/clock.c), a reading reuses the object of the one before."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -4,8 +4,6 @@ Any factory can listen on it, under any reactor that watches file descriptors.  
 reactors, Twisted's own TCP endpoint is used instead.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

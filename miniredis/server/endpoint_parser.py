@@ -3,8 +3,6 @@
 The server is imported only when a string is parsed, because every start of twistd imports all plugins.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from twisted.internet.interfaces import IStreamServerEndpoint, IStreamServerEndpointStringParser

@@ -6,8 +6,6 @@ The hub continues one handshake for each batch of events.  Further ones run in t
 hub, for a few milliseconds at a time, so that a thousand new connections do not delay the existing clients.
 """
 
-from __future__ import annotations
-
 import socket
 from collections import deque
 from collections.abc import Callable

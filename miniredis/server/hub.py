@@ -5,8 +5,6 @@ the place of the reactor for Twisted's ports and transports.  It watches them in
 at the end of the turn, and waits for an event only if the kernel does not accept all data.
 """
 
-from __future__ import annotations
-
 from typing import Any, cast
 from weakref import WeakValueDictionary
 

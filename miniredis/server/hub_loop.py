@@ -6,8 +6,6 @@ level-triggered.  A turn handles a limited number of events, commands and bytes,
 work.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

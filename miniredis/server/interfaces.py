@@ -1,7 +1,5 @@
 """The interface of factories whose connections the hub can run directly."""
 
-from __future__ import annotations
-
 from zope.interface import Attribute, Interface
 
 

@@ -1,7 +1,5 @@
 """The listening sockets of an engine: each connection gets the factory's protocol and the hub's transport."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket
@@ -29,7 +27,7 @@ NO_DELAY = socket.IPPROTO_TCP, socket.TCP_NODELAY
 #: How long to stop accepting after the process has run out of file descriptors.
 PAUSE_WITHOUT_DESCRIPTORS_S = 0.1
 #: A host and a port, or a socket that listens already.
-Address = tuple[str, int] | socket.socket
+type Address = tuple[str, int] | socket.socket
 #: The errors of `accept` for which the server is the cause.  Any other concerns one connection, which has ended.
 EXHAUSTED: Final = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 #: The errors for an address or a protocol that this machine does not have.

@@ -1,7 +1,5 @@
 """Connections that this server opens: to its primary, watched servers, nodes of the cluster and targets of MIGRATE."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -12,7 +10,7 @@ from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
 
 #: Gets a factory and the host that it connects to; returns the factory to use, with TLS if it is configured.
-Wrap = Callable[[Any, str], Any]
+type Wrap = Callable[[Any, str], Any]
 
 CLOSED: Final = "The other side has closed the connection"
 #: Words in the cause of a failed link, and the remedy; the first that fits counts.

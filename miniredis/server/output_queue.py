@@ -1,7 +1,5 @@
 """Output that waits for room in a socket or a transport.  Compiled together with the hub."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

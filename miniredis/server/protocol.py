@@ -4,8 +4,6 @@ The protocol passes the events of its transport to the `SessionConnection` that 
 RESP, runs the requests and writes the replies.  Here is only what has to do with Twisted's transports.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final

@@ -3,8 +3,6 @@
 They are in native/resp/bytework.c; the tests compare both versions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -4,8 +4,6 @@ Twisted's own reactors there end at 512 sockets (select) or need a package in C 
 which busy turns rely on.
 """
 
-from __future__ import annotations
-
 from selectors import EVENT_READ, EVENT_WRITE
 from typing import Any
 

@@ -13,8 +13,6 @@ piece by piece while it is sent, and up to 16 MB ahead of the reader if requests
 searches are a `ListedReply`, which works in the same way.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, Protocol
 
 from miniredis.dispatch.clients.departure import close_if_done, is_blocked

@@ -4,8 +4,6 @@ The methods of a socket object parse their arguments slowly, release the interpr
 where the call would block.  That takes as long as a short command.  The tests compare both versions.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from typing import Any, Final
@@ -18,7 +16,7 @@ from miniredis.private_names import accept_descriptor
 KIND_BITS: Final = 5
 
 #: An IP address as the module `socket` has it; empty for a Unix socket.
-Name = tuple[Any, ...]
+type Name = tuple[Any, ...]
 
 
 def socket_of(fd: int) -> socket.socket:

@@ -7,8 +7,6 @@ No Python callbacks are passed to OpenSSL: each would need machine code that is 
 may forbid (systemd's MemoryDenyWriteExecute, SELinux).
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from typing import Any, Final

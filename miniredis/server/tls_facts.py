@@ -1,7 +1,5 @@
 """The serial numbers and expiry times of the certificates in use, for INFO."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -6,8 +6,6 @@ password of a key on the terminal or by a callback; such files are read here.
 All functions raise `OSError`, `ValueError` or pyOpenSSL's errors.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from cryptography.exceptions import UnsupportedAlgorithm

@@ -1,7 +1,5 @@
 """Checks the names in the certificates of other servers, and reads user names from a client's certificate."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from ipaddress import ip_address

@@ -1,7 +1,5 @@
 """The TLS port of the hub: it admits a connection and begins its handshake (handshake_loop.py)."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from miniredis.dispatch.acl.protected_mode import PROTECTED, refusal_by_count

@@ -4,8 +4,6 @@ The overhead of pyOpenSSL for one call is about the time of a command, so native
 it was built.  Those buffers never shrink, so data passes through them in small pieces.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache

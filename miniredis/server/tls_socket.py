@@ -10,8 +10,6 @@ After large replies a connection keeps a buffer of about one record.  Links betw
 cannot run, use Twisted's own TLS, which is slower.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Each new connection asks for the current context, so that it uses the current certificates.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from typing import Any
@@ -27,7 +25,7 @@ from miniredis.server.tls_identity import CheckedConnection, is_address
 from miniredis.server.tls_socket import acknowledge_handshake
 
 #: Returns the current TLS context.
-ContextNow = Callable[[], Any]
+type ContextNow = Callable[[], Any]
 
 
 @implementer(IOpenSSLServerConnectionCreator)

@@ -5,8 +5,6 @@ on reading after `loseConnection` and after a failed write, so that a client whi
 neither replies nor requests.  And it knows the `SessionConnection` above it, for the shortcuts in `receive`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY
 from typing import Any, Final, cast

@@ -4,8 +4,6 @@ At the end of a turn, subscribers and replicas get what it has produced, and the
 adds the events of its sockets to a turn; on Twisted's own transports each event is a turn.  This module is compiled.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Final

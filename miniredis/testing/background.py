@@ -5,8 +5,6 @@ thread, which ends with the process; a forked child starts a new one.  Python fr
 last destructors, so nothing waits for it from then on.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The commands that clients have sent to a test server, for assertions: `server.calls`."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -30,7 +28,7 @@ class Call:
 
 
 #: A recorded call: command, argv, database, client ID, client name, time.
-Noted = tuple[Command, list[bytes], int, int, bytes, int]
+type Noted = tuple[Command, list[bytes], int, int, bytes, int]
 
 
 class Recorder:

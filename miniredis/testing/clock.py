@@ -8,8 +8,6 @@ skipped, as if the machine had been suspended.  The reactor gets a turn after ea
 One clock may control several servers.  Use it in the reactor's thread only; other threads may call only `shift`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

@@ -7,8 +7,6 @@
 TIME reads the clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final

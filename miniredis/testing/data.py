@@ -6,8 +6,6 @@ would use, so blocked clients, WATCH, client-side caches and the append-only fil
 PAUSE, faults and similar rules do not apply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
 from typing import Any
 
@@ -20,7 +18,7 @@ from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import MapReply, SetReply, Status, Verbatim
 from miniredis.resp.reply_parser import ReplyParser
 
-Text = str | bytes
+type Text = str | bytes
 
 
 class Scores(dict[Any, float]):

@@ -1,7 +1,5 @@
 """A file system that tests can make full."""
 
-from __future__ import annotations
-
 import errno
 import os
 

@@ -9,8 +9,6 @@ Another server has it only if it loads `miniredis.testing.fault_module`.
 `NTH n`: start with the n-th matching call (default 1).  `TIMES n`: apply to n calls (default 1); 0 means all.
 """
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of

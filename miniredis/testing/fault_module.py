@@ -3,8 +3,6 @@
 miniredis-server --loadmodule miniredis.testing.fault_module
 """
 
-from __future__ import annotations
-
 from miniredis.dispatch.gates import GATE_INTERCEPTED
 from miniredis.modules.api import Module, ModuleServer
 from miniredis.testing.fault_commands import fault_group

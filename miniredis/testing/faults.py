@@ -5,8 +5,6 @@ commands of the server itself, of the replication link, or to FAULT.  In a trans
 is queued.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import isfinite
 from typing import Any, Final

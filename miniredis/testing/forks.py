@@ -5,8 +5,6 @@ of that thread would stay half done.  So a fork first takes all registered locks
 They must be reentrant: a signal handler may fork in a thread that holds one.
 """
 
-from __future__ import annotations
-
 import threading
 from typing import Protocol
 from weakref import WeakValueDictionary

@@ -1,7 +1,5 @@
 """A server in memory, for tests: no sockets and no reactor, and its time moves only on request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 
@@ -24,7 +22,7 @@ WORD_BYTES = 6
 SOCKET_BYTES = 1 << 20
 
 #: Creates an engine; `build_engine` is one such function.
-Build = Callable[[Config, TimeSource, Random, Log], Engine]
+type Build = Callable[[Config, TimeSource, Random, Log], Engine]
 
 
 class MemoryClient(ClientConnection):

@@ -1,7 +1,5 @@
 """`miniredis --test`: a `MiniRedis` in a process of its own, for test suites in other languages."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import threading

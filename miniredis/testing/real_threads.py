@@ -4,8 +4,6 @@ The server must reply while the greenlet that uses it blocks, so it cannot be a 
 server's modules get the original modules; the tested program keeps the patched ones.
 """
 
-from __future__ import annotations
-
 import selectors
 import socket
 import sys

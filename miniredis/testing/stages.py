@@ -1,7 +1,5 @@
 """Runs the engine of a test server with sockets: in the running reactor, or in the shared one in a thread."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """The connections of redis-py to a server in a thread."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from miniredis.redis_py.classes import Connection

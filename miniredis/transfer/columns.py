@@ -7,8 +7,6 @@ such as 1,234, the import stops, since it would be searched as a wrong one even 
 A cell that is a `Number` or a `Text` has its type from the file.  It is not guessed at, and says nothing about others.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -56,7 +54,7 @@ class Type(Enum):
 TYPE_NAMES: Final = {each.value: each for each in Type} | {"numeric": Type.NUMBER}
 KEPT: Final = (Type.TEXT, Type.TAG, Type.EXACT, Type.GEO)
 #: A cell with its line.
-Cell = tuple[int, str]
+type Cell = tuple[int, str]
 
 
 class Wish(NamedTuple):

@@ -3,8 +3,6 @@
 A sniffer judges a sample; here a way of quoting is accepted only if the whole file can be read with it.
 """
 
-from __future__ import annotations
-
 import csv
 import re
 from collections import Counter

@@ -4,8 +4,6 @@ redis-py reads the URL and opens each connection, with its TLS, login and databa
 needs ten times as long for a command as the server does.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re
@@ -36,8 +34,8 @@ RETRY_AFTER_S: Final = 0.1
 #: For the connections of redis-py.
 SETTINGS: Final[dict[str, Any]] = {"socket_timeout": None, "protocol": 2}
 
-Command = list[bytes]
-Address = tuple[str, int]
+type Command = list[bytes]
+type Address = tuple[str, int]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

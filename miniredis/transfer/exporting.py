@@ -1,7 +1,5 @@
 """`miniredis export FILE`: writes the hashes or JSON documents under a prefix in a form that `import` reads back."""
 
-from __future__ import annotations
-
 import argparse
 import codecs
 import os

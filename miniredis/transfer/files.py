@@ -1,7 +1,5 @@
 """Opens a file for import, also if it is compressed or comes through a pipe, and tells its format."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import lzma

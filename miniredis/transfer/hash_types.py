@@ -4,8 +4,6 @@ An import takes a field for numbers if all its values are plain numbers.  That o
 index, and changes no value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ The import stops if the row that the rules choose looks like a record and no bet
 shown, and a note names `--header-line`.
 """
 
-from __future__ import annotations
-
 import re
 from itertools import pairwise
 from statistics import median_high
@@ -24,7 +22,7 @@ _FIGURE: Final = re.compile(r"\W{0,2}\d[\W\d]*")
 _CODE: Final = re.compile(r"#([A-Z-]*\d{2,}|([\da-fA-F]{3}){1,2})")
 _DATE: Final = re.compile(rf"([\d./-]+[./-])?{_YEAR.pattern}([./-][\d./: -]+)?")
 
-Row = tuple[int, list[str]]
+type Row = tuple[int, list[str]]
 
 
 def reach(cells: list[str]) -> int:

@@ -1,7 +1,5 @@
 """`miniredis import FILE`: stores the records of a file as hashes or JSON documents, and indexes them."""
 
-from __future__ import annotations
-
 import argparse
 import codecs
 import json
@@ -67,7 +65,7 @@ _NOUNS: Final = {True: "JSON documents", False: "hashes"}
 _ONLY_DATABASE_0: Final = "only database 0 can be searched"
 _TYPES_OF_FIELDS: Final = {"NUMERIC": Type.NUMBER, "VECTOR": Type.VECTOR, "TAG": Type.TAG, "GEO": Type.GEO}
 
-Connect = Callable[[str], AbstractContextManager[Database]]
+type Connect = Callable[[str], AbstractContextManager[Database]]
 
 
 def main(words: Sequence[str], connect: Connect = databases.connect) -> int:

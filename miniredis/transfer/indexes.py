@@ -1,7 +1,5 @@
 """The fields of search indexes, and what the existing indexes ask of the records under a prefix."""
 
-from __future__ import annotations
-
 import json
 import math
 import re
@@ -33,7 +31,7 @@ _FIELD_FLAGS: Final = ("NOSTEM", "CASESENSITIVE", "INDEXEMPTY", "INDEXMISSING", 
 _INDEX_SETTINGS: Final = (b"filter", b"language_field", b"score_field", b"payload_field")
 
 #: The names that lead to a value; None stands for the elements of a list.
-Place = tuple[str | None, ...]
+type Place = tuple[str | None, ...]
 _TYPE_OPTIONS: Final = "nostem weight phonetic separator casesensitive withsuffixtrie indexempty indexmissing"
 
 

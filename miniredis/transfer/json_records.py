@@ -1,7 +1,5 @@
 """Reads the records of JSON Lines, of an array, or of an array inside an object, without holding the whole file."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

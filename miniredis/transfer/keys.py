@@ -4,8 +4,6 @@ The database does not know from which file a record came.  So where a file lacks
 whether the file's records would get the keys of others.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

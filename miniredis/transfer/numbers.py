@@ -1,7 +1,5 @@
 """Reads a cell as a number in the forms that spreadsheets show: `1.049,00`, `$1,234.50`, `(7.00)`, `12 %`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Reads Parquet files with pyarrow, a batch at a time."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import json
@@ -45,7 +43,7 @@ INTEGER: Final = re.compile(r"0|-?[1-9]\d{0,17}", re.ASCII)
 
 
 #: A file, and the values that all its rows have.
-Part = tuple[IO[bytes] | Path, Record]
+type Part = tuple[IO[bytes] | Path, Record]
 
 
 def parts_in(folder: Path) -> list[Part]:

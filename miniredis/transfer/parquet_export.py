@@ -4,8 +4,6 @@ A column of Parquet cannot tell null from a missing member, or 10 from 10.0.  Th
 If that differs between its rows, one further column has the JSON of the values that `import` would otherwise change.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict

@@ -3,8 +3,6 @@
 A table has neither nesting nor types.  So the row takes them from the stored document.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping, Sequence
@@ -17,7 +15,7 @@ from miniredis.transfer.indexes import Field, dotted
 from miniredis.transfer.records import Number, Record, holder_of, is_too_deep, parse_json, steps_to
 from miniredis.transfer.report import shown
 
-Path = tuple[str, ...]
+type Path = tuple[str, ...]
 _COMMA_IN_NUMBER: Final = re.compile(r"\d,\d")
 #: An amount such as 25,000 or 0,75, or a list as Python or PostgreSQL writes it.
 _NO_PLAIN_LIST: Final = re.compile(r"\d,\d{3}(?!\d)|(?<!\w)\d+,\d|^\s*[\[{]")

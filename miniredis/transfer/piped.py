@@ -4,8 +4,6 @@ Its commands go to the standard output, and the replies come from the standard i
 `miniredis import WORDS...` prints goes to the file REPORT.  USER is empty if no login is needed.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

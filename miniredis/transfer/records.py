@@ -1,7 +1,5 @@
 """A record between a file and the database: a JSON object whose numbers keep their digits."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -22,7 +20,7 @@ EXACT_DIGITS: Final = 15
 BATCH_RECORDS: Final = 1000
 BATCH_BYTES: Final = 1 << 20
 
-Record = dict[str, Any]
+type Record = dict[str, Any]
 
 
 class Number(str):

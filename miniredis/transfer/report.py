@@ -1,7 +1,5 @@
 """What an import or export tells its user: an error that stops it, or notes that it collects for the end."""
 
-from __future__ import annotations
-
 import argparse
 import gc
 import io

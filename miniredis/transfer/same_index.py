@@ -4,8 +4,6 @@ The export makes no guesses of its own.  It asks the import which index it would
 the two descriptions.  A type that differs has an option; for anything else, the index must be created first.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

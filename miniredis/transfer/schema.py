@@ -1,7 +1,5 @@
 """Derives the schema of a search index from the records that it is to contain, so that it refuses none of them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

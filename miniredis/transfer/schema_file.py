@@ -5,8 +5,6 @@
 Each entry stands for an option, and may be left out.  An option on the command line comes before its entry.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from dataclasses import dataclass, field

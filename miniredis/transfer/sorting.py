@@ -1,7 +1,5 @@
 """Sorts more keys than should be held in memory: an external merge sort."""
 
-from __future__ import annotations
-
 import heapq
 import json
 import re

@@ -1,7 +1,5 @@
 """Gives the records of a file in any format, with the types that were settled for their columns."""
 
-from __future__ import annotations
-
 import argparse
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence

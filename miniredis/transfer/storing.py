@@ -1,7 +1,5 @@
 """Turns records into commands and runs them, or only counts what they would do."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from enum import Enum
 from itertools import chain

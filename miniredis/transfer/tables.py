@@ -1,7 +1,5 @@
 """Finds the table in the rows of a CSV file or a sheet: its header, and the rows that are not data."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Callable, Iterable, Iterator, Sequence

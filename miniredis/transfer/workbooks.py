@@ -1,7 +1,5 @@
 """Reads and writes xlsx files with openpyxl, a row at a time."""
 
-from __future__ import annotations
-
 import datetime
 import io
 import re

@@ -4,8 +4,6 @@ A writer gets all pages before it writes, since the columns of a table, and whet
 only after the last one.  Meanwhile the pages wait in a temporary file.
 """
 
-from __future__ import annotations
-
 import io
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The static files of the console, read once at the start; no other file can be requested."""
 
-from __future__ import annotations
-
 import hashlib
 import html
 from pathlib import Path

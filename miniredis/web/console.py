@@ -18,8 +18,6 @@ The port of `miniredis console` has a secret, which the engine checks as the def
 program prints is `/login?secret=...`.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Callable

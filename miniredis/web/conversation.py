@@ -18,8 +18,6 @@ In a cluster a command runs where its keys are; one without keys runs here, or o
 A reply from another node has that node's address as "node".
 """
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Callable, Coroutine
@@ -61,7 +59,7 @@ TOO_MANY: Final = {"error": "ERR too many pending commands: replies are not read
 KEEPS_USER: Final = {"error": "ERR other machines cannot change their user while the default user has no password"}
 
 #: Runs a request, and returns the message for the page without its "id".
-Run = Callable[[], Coroutine[Any, Any, dict[str, object]]]
+type Run = Callable[[], Coroutine[Any, Any, dict[str, object]]]
 
 
 @implementer(IPushProducer)

@@ -11,8 +11,6 @@ A check's `reply` is in the form of replies.py.  For replies with parts that cha
 `{"has": [...]}` matches a list or a map that has these items or pairs among others.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The pages of metrics-port: /metrics for Prometheus, and a page at / that links to it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -4,8 +4,6 @@ Nothing here runs per command.  Periodic work measures stalls of the reactor, a 
 to sync, and the hub counts its turns.  Everything else is in INFO anyway.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from operator import sub
 

@@ -9,8 +9,6 @@ not at all.  Two tables keep folders:
   wherever its name sorts: with MAX_MET of 5,000, a folder with 1 of 500 keys is missed once in 20,000 scans.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from heapq import heappush, heappushpop, nlargest

@@ -1,7 +1,5 @@
 """Counts values by powers of two: cheap enough to run always, and precise enough for a dashboard."""
 
-from __future__ import annotations
-
 from typing import Final
 
 #: The last bucket counts all values from 2**(BUCKETS - 2) on.

@@ -4,8 +4,6 @@ They are by far the most lines of a scrape, so they are written directly as text
 histograms and gauges in the same way; only the end of the text differs.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """The figures for the console's charts: one sample per second, only while a page shows them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final
@@ -18,8 +16,8 @@ PERIOD_S: Final = 1.0
 MAX_COMMANDS: Final = 8
 DISK_FIELDS = ("hot_bytes", "cold_bytes", "hot_hits", "cold_hits", "disk_read_usec")
 
-Sample = dict[str, object]
-Watcher = Callable[[Sample], None]
+type Sample = dict[str, object]
+type Watcher = Callable[[Sample], None]
 
 
 @dataclass(eq=False)

@@ -5,8 +5,6 @@ users, their permissions, MULTI, limits and the append-only file apply to it.  C
 the browser.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable

@@ -9,8 +9,6 @@ password stays in memory, as in any client, because each connection of the page 
 written to disk.
 """
 
-from __future__ import annotations
-
 import hmac
 import secrets
 from collections.abc import Callable

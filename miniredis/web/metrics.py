@@ -3,8 +3,6 @@
 A scrape reads counters that exist anyway, so metrics cost nothing while there are no scrapes.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator

@@ -3,8 +3,6 @@
 A field is a gauge unless its value only ever grows.  Fields that our INFO does not have are left out of a scrape.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 GAUGES: Final = {

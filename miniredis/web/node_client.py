@@ -4,8 +4,6 @@ It always logs in as the user of the console, and sends no command before the no
 commands would run as the default user, or as the user that this node's certificate names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final

@@ -5,8 +5,6 @@ address (DNS rebinding).  So the Host must be an address, `localhost` or a name 
 the console itself or one in web-origins.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Sequence
 

@@ -11,8 +11,6 @@ The data for `parse_replies` must end at the end of a reply.  Attributes are lef
 the arguments of requests.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ Only nodes in this node's view of the cluster are contacted, at the address that
 redirection only chooses among them, since a script can return any error.  Outside a cluster, all commands run here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any, Final

@@ -7,8 +7,6 @@ nothing runs for a page that has stopped asking.  Between two batches of keys th
 use ordinary commands, so that the user's rights apply and any node can answer.
 """
 
-from __future__ import annotations
-
 import re
 from abc import ABC, abstractmethod
 from collections import deque

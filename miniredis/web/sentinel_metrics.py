@@ -1,7 +1,5 @@
 """The metrics of a sentinel: one set for each primary it monitors, with redis_exporter's names."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
@@ -12,7 +10,7 @@ from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import MapReply
 
 #: Runs a command and returns its reply; raises `ReplyError`.
-Ask = Callable[[list[bytes]], object]
+type Ask = Callable[[list[bytes]], object]
 
 LABELS: Final = ("master_name", "master_address")
 #: Fields of the `master0` lines in INFO -> metric.

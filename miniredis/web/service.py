@@ -1,7 +1,5 @@
 """Opens the HTTP ports for metrics and the console.  Without them, no HTTP code is imported."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial

@@ -5,8 +5,6 @@
 The reply is that of FT.SEARCH, with the distance as DISTANCE and without vectors.  It includes the document itself.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import struct

@@ -1,7 +1,5 @@
 """The HTTP server: sends no banner of the library and no tracebacks, and logs requests only at the debug level."""
 
-from __future__ import annotations
-
 from io import BytesIO
 from typing import Any, Final
 

@@ -8,8 +8,6 @@ The program is a process of its own, so that reading a large or a damaged file c
 connected by pipes, and logs in as the user of the page, whose permissions therefore apply.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Starts a server process from files in a folder, without ports, and talks to it in memory."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The ACL file: read at startup and by ACL LOAD, written by ACL SAVE."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

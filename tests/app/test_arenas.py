@@ -1,7 +1,5 @@
 """After much data was deleted, the objects that would keep its memory are replaced by copies."""
 
-from __future__ import annotations
-
 import gc
 
 import pytest

@@ -1,7 +1,5 @@
 """CONFIG REWRITE leaves to included files what they say."""
 
-from __future__ import annotations
-
 import pytest
 
 from app.configured import Installation

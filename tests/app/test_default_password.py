@@ -1,7 +1,5 @@
 """No ACL file and no `user` line cancels the password of the default user."""
 
-from __future__ import annotations
-
 import pytest
 
 from app.configured import Installation

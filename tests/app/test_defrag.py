@@ -1,7 +1,5 @@
 """When defragmentation runs, and which regions it empties.  tests/keyspace/test_defrag.py has the walker in C."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.app.reclaiming import defrag

@@ -1,7 +1,5 @@
 """The directives listen-endpoint and fast-endpoint: on which endpoints and by which event loop clients are served."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -18,7 +16,7 @@ from miniredis.config.config import Config
 
 from oracle.servers import free_port
 
-Serve = Callable[..., MiniRedisService]
+type Serve = Callable[..., MiniRedisService]
 
 
 @pytest.fixture

@@ -3,8 +3,6 @@
 Everything runs in new processes, where nothing was imported before.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

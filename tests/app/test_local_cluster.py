@@ -1,7 +1,5 @@
 """A local cluster: forming it from nodes in memory, and starting its processes with a reactor that records calls."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The log: Redis's line format, logfmt and JSON, levels, rotation, and no forged lines."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

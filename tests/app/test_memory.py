@@ -1,7 +1,5 @@
 """When freed memory is returned to the system: once after much was freed, and on request."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

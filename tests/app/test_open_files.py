@@ -1,7 +1,5 @@
 """maxclients and the limit of open files: the limit is raised, or maxclients is lowered."""
 
-from __future__ import annotations
-
 import resource
 from unittest.mock import Mock
 

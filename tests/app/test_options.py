@@ -1,7 +1,5 @@
 """The command line: configuration files, folders, error messages, and which options of twistd take precedence."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

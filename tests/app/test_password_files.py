@@ -1,7 +1,5 @@
 """Passwords from files: they are used, and never copied."""
 
-from __future__ import annotations
-
 import pytest
 
 from app.configured import Installation

@@ -1,7 +1,5 @@
 """Figures that are read from the operating system."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.app.platform import last_known, queued_reader, rss_reader

@@ -1,7 +1,5 @@
 """A server process: log, signals, files, supervision.  The reactor is one in memory."""
 
-from __future__ import annotations
-
 import gc
 import json
 import os
@@ -36,7 +34,7 @@ from miniredis.resp.errors import ReplyError
 
 from oracle.servers import free_port
 
-Start = Callable[..., ServerProcess]
+type Start = Callable[..., ServerProcess]
 
 
 class Reactor(MemoryReactorClock):

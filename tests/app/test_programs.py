@@ -3,8 +3,6 @@
 The lists come from the entry points in setup.cfg and from the table of subcommands, so a new one is tested too.
 """
 
-from __future__ import annotations
-
 import configparser
 import os
 import signal
@@ -38,8 +36,8 @@ MISTAKES = {
     "a path below a file": ["file/below.csv", "--port", "never"],
 }
 
-Answer = tuple[object, str, str]
-Run = Callable[..., Answer]
+type Answer = tuple[object, str, str]
+type Run = Callable[..., Answer]
 
 
 @pytest.fixture(autouse=True)

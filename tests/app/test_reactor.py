@@ -1,7 +1,5 @@
 """What importing the reactor imports: checked in a new process, where nothing was imported before."""
 
-from __future__ import annotations
-
 import pytest
 
 from embedded.processes import run_python

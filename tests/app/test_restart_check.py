@@ -1,7 +1,5 @@
 """The periodic check lists what a restart would lose, and each remedy ends that."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """A file that gains a password is closed to other users; any other keeps its mode."""
 
-from __future__ import annotations
-
 import errno
 import os
 

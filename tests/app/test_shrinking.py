@@ -1,7 +1,5 @@
 """Lowered limits are soon enforced on existing data, even on an idle server."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.app.upkeep import Upkeep

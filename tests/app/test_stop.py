@@ -1,7 +1,5 @@
 """Whichever step of a stop fails, the data is saved, and no thread is left."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys

@@ -1,7 +1,5 @@
 """Notifications to systemd, and the sockets that systemd passes."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import socket

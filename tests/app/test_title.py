@@ -1,7 +1,5 @@
 """The title of a server's process replaces its arguments, which may have passwords."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """TLS in a server process: the TLS port, failed starts, and SIGHUP."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

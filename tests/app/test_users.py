@@ -1,7 +1,5 @@
 """The `user` lines of a configuration file: where they are allowed, and what their errors say."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 
@@ -14,7 +12,7 @@ from miniredis.config.rewriter import rewrite
 from miniredis.dispatch.acl.acl import AccessControl
 from miniredis.testing.memory import MemoryServer
 
-Load = Callable[[], AccessControl]
+type Load = Callable[[], AccessControl]
 
 
 @pytest.fixture

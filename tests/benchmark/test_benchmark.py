@@ -1,7 +1,5 @@
 """Complete runs of miniredis-benchmark over real sockets; the test steps the reactor."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """The histogram of latencies: its buckets are narrow, and its percentiles agree with the sorted times."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Counting replies in any split of the stream, and generating the requests of a workload."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -4,8 +4,6 @@
 any server: tests/client runs them in memory, tests/system against processes of miniredis and of Redis.
 """
 
-from __future__ import annotations
-
 import inspect
 import sys
 import types
@@ -14,7 +12,7 @@ from typing import Any, Final, Union, get_args, get_origin, get_overloads
 
 from miniredis.client.errors import RedisError
 
-Call = Callable[[Any], Any]
+type Call = Callable[[Any], Any]
 FUNCTION: Final = "#!lua name=lib\nredis.register_function{function_name='f', callback=function(k) return k[1] end}"
 CONTAINERS: Final = (
     "acl client commandlog command config function latency memory module object pubsub script slowlog xgroup xinfo"

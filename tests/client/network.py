@@ -3,8 +3,6 @@
 Bytes move only in `pump`, which carries them both ways until none are left; `cut` breaks connections.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from typing import Any, Protocol
 

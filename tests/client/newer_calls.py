@@ -1,7 +1,5 @@
 """Calls of the typed methods for commands that Redis 8 brought; calls.py has the others."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 NEWER_CALLS: Final[list[Any]] = [

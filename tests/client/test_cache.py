@@ -1,7 +1,5 @@
 """Client-side caching: replies are never stale and the cache is bounded."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.client.cache import Cache

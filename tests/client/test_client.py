@@ -1,7 +1,5 @@
 """The client of one server, over a network in memory."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

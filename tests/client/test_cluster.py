@@ -3,8 +3,6 @@
 Each node is an engine without cluster mode, behind a peer that checks slots and redirects.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

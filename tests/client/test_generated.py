@@ -1,7 +1,5 @@
 """Modules generated from the declarations of the commands are up to date, and each method sends its command."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from pathlib import Path

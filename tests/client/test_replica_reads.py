@@ -1,7 +1,5 @@
 """Reads from the replicas of a cluster, over a network in memory."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

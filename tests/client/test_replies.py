@@ -1,7 +1,5 @@
 """The typed methods return the types they declare, in both protocols."""
 
-from __future__ import annotations
-
 import builtins
 from collections.abc import Callable
 from typing import Any

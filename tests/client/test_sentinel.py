@@ -1,7 +1,5 @@
 """The client that finds its server through sentinels, over a network in memory."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

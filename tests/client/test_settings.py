@@ -1,7 +1,5 @@
 """URL forms, values, errors, endpoints."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Subscriptions to channels and patterns, also across reconnections."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Types that a type checker infers for the client's methods: mypy checks the file below in strict mode."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

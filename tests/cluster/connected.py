@@ -4,8 +4,6 @@ The nodes run the real code.  They are connected from the start, wait for most o
 only the end of nodes.conf.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The frames in the bytes of a link of the cluster bus."""
 
-from __future__ import annotations
-
 from miniredis.cluster.bus.bus import FrameReceiver
 
 

@@ -1,7 +1,5 @@
 """Cluster nodes in memory: servers without sockets, joined by links that carry real frames when a test says so."""
 
-from __future__ import annotations
-
 from random import Random
 
 from machines.engines import build_engine_quickly

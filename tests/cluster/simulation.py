@@ -5,8 +5,6 @@ their clocks jump.  `Rules` are checked after every step, and once the faults ar
 seconds.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Rare cases of the cluster: refused votes, changed addresses, servers without replication, lost links."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 

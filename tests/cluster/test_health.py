@@ -1,7 +1,5 @@
 """The standing problems of cluster nodes, and `cluster_state` of a node that cannot vote."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """A reactor in memory: connections end at its listeners, and tests move the bytes and the clock."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

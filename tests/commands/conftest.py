@@ -7,8 +7,6 @@
 `server.client()` gives further clients, `clock.advance(seconds)` moves time.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from machines.engines import build_engine_quickly

@@ -3,8 +3,6 @@
 Sixty times the size may cost a few times more (logarithms, caches), never sixty times.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import count
 

@@ -1,7 +1,5 @@
 """Records the replicated commands, the keyspace events and the modified keys of a server."""
 
-from __future__ import annotations
-
 from miniredis.dispatch.sinks import EventSink, LogSink
 from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_NEW, Effects
 from miniredis.keyspace.write_record import Replay

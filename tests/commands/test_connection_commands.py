@@ -1,7 +1,5 @@
 """Connection commands: raw requests and replies."""
 
-from __future__ import annotations
-
 from commands.conftest import CommandClient, CommandServer, ServerClock
 
 

@@ -1,7 +1,5 @@
 """Time complexities of Redis, by the lines that run and the memory that is allocated; the bench times the same."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

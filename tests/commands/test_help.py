@@ -1,7 +1,5 @@
 """HELP describes the subcommands by their declarations."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.commands.help import usage

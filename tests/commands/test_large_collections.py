@@ -1,7 +1,5 @@
 """Commands that take another way for collections in tables, for boxes, and for entries that groups refer to."""
 
-from __future__ import annotations
-
 import pytest
 
 

@@ -1,7 +1,5 @@
 """HRANDFIELD, SRANDMEMBER and ZRANDMEMBER with larger counts than elements."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.testing.memory import MemoryClient, MemoryServer

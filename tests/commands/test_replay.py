@@ -1,7 +1,5 @@
 """Replicated commands give the same data, whenever they run: strings, keys, bitmaps, HyperLogLog, SORT."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Forms of commands that otherwise only the compiled comparisons with real servers use."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.testing.memory import MemoryServer

@@ -1,7 +1,5 @@
 """The arity that follows from the syntax line of a command."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.commands.syntax import arity_of

@@ -1,7 +1,5 @@
 """A build that cannot compile gives plain Python and says why, unless it was told to compile."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """The lists of what the build compiles agree with the source."""
 
-from __future__ import annotations
-
 import ast
 import importlib
 from fnmatch import filter as matching

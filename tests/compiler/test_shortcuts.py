@@ -1,7 +1,5 @@
 """The shortcuts for mypyc's calls, which are compiled here with its runtime, give what Python gives."""
 
-from __future__ import annotations
-
 import operator
 import shutil
 import subprocess

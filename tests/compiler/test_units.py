@@ -1,7 +1,5 @@
 """The translation units, from code in the form that mypyc generates."""
 
-from __future__ import annotations
-
 from tools.compiler.units import Declarations, arrange, attributes_taken_for_none, missing_forms, shorten_tracebacks
 
 STRUCTS = """#include <CPy.h>

@@ -1,7 +1,5 @@
 """Command line arguments: the syntax of redis-server."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.config.arguments import Invocation, UsageError, help_text, parse_arguments

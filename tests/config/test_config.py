@@ -1,7 +1,5 @@
 """Reading, CONFIG GET, CONFIG SET and listeners of a configuration."""
 
-from __future__ import annotations
-
 import pytest
 
 from config.building import config_of

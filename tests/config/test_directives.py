@@ -1,7 +1,5 @@
 """The table of directives: complete, consistent, and with the defaults of a live redis-server 7.0.15."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.config.directive import Directive

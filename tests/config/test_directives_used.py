@@ -1,7 +1,5 @@
 """Directives marked as having an effect are read somewhere in the source, and the others are not."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from miniredis.config.directives import all_directives

@@ -1,7 +1,5 @@
 """Configuration files for the modules of Redis and Valkey, and settings that have no effect."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.app.programs.local_cluster import node_config

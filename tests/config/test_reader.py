@@ -1,7 +1,5 @@
 """redis.conf: lines, quotes, comments, include, and how an error is reported."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.config.reader import ConfigError, expand_includes, read_lines

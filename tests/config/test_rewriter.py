@@ -1,7 +1,5 @@
 """CONFIG REWRITE: kept, changed and added lines; the result has the same values."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """tap.conf and the reference page are generated from the table, complete, and contain the defaults."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from miniredis.config.config import Config

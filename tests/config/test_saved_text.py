@@ -1,7 +1,5 @@
 """Files saved by editors, spreadsheets and other systems mean the same as the original or are refused."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.config.reader import ConfigError, read_lines

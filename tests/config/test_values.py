@@ -1,7 +1,5 @@
 """Kinds of values: valid texts, and invalid ones with the reasons of redis-server 7.0.15."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Paths in configuration files, as users of Windows write them."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.config.reader import read_lines

@@ -1,7 +1,5 @@
 """What tables and values do for a store on disk."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.datatypes.table import Backing, Table, UnreadableValue

@@ -1,7 +1,5 @@
 """Small values hold no list or array that the garbage collector examines: a million of them must not slow it down."""
 
-from __future__ import annotations
-
 import gc
 from array import array
 from collections.abc import Callable, Iterator

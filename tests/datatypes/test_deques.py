@@ -1,7 +1,5 @@
 """The deque of blocks, compared with a list."""
 
-from __future__ import annotations
-
 from random import Random
 
 from miniredis.datatypes.deques import Deque

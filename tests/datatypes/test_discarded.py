@@ -1,7 +1,5 @@
 """Large deleted tables are freed in slices."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

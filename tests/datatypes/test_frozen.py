@@ -1,7 +1,5 @@
 """A frozen table returns each entry of its first moment once, whichever methods change the table meanwhile."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

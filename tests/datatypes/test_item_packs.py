@@ -1,7 +1,5 @@
 """Packs of hashes and sets, and intsets: the functions in C, which are compiled here, equal those in Python."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

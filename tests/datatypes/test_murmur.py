@@ -1,7 +1,5 @@
 """The hash functions of filters and sketches must be those of other servers, also for items of any length."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.datatypes.murmur import hash32, hash64

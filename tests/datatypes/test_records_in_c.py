@@ -1,7 +1,5 @@
 """The records in C behave as those in Python, and keep their invariants."""
 
-from __future__ import annotations
-
 import gc
 import sys
 import weakref

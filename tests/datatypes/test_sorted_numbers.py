@@ -1,7 +1,5 @@
 """The sorted set of integers behind arrays behaves like a sorted list, in blocks of a limited size."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,13 +1,11 @@
 """Random calls of any command, made from its declared syntax, with usual and extreme values on keys of every type."""
 
-from __future__ import annotations
-
 import struct
 from random import Random
 
 from miniredis.commands.syntax import Argument, parse_syntax
 
-Words = list[bytes]
+type Words = list[bytes]
 
 #: For each family of commands: the prefixes of their names, and the commands that make its keys; % is 1 and 2.
 FAMILIES = {

@@ -3,8 +3,6 @@
 Each trial runs in a forked child: all start from the same state, and compiled code may abort the process.
 """
 
-from __future__ import annotations
-
 import _testcapi
 import faulthandler
 import gc

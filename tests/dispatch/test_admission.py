@@ -1,7 +1,5 @@
 """Gates: which commands they refuse before they run, and which they let through."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.commands.declaration import Command

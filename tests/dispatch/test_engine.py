@@ -1,7 +1,5 @@
 """Errors in the command executor, and the smaller commands about the server."""
 
-from __future__ import annotations
-
 import pytest
 from twisted.internet.defer import Deferred
 

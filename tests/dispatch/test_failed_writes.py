@@ -1,7 +1,5 @@
 """Whether a command succeeds, is refused or fails halfway, a replay of what it logged gives the data in memory."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from pathlib import Path

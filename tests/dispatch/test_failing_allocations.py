@@ -4,8 +4,6 @@ The nightly tests check that for each write in the table of costs: with every al
 sample on plain Python.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The slices of snapshots without a fork, the commands that wait for them, and values that cannot be saved."""
 
-from __future__ import annotations
-
 import pytest
 
 from keyspace.views import Stepped, new_server, run_all

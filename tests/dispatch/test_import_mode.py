@@ -1,7 +1,5 @@
 """import-mode: expired keys are kept while data is imported and deleted afterwards."""
 
-from __future__ import annotations
-
 import pytest
 
 from config.building import config_with

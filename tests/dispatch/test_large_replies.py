@@ -1,7 +1,5 @@
 """The log of large replies: COMMANDLOG GET n large-reply."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.testing.memory import MemoryClient, MemoryServer

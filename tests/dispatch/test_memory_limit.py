@@ -1,7 +1,5 @@
 """Eviction keeps up with every way of adding much, and leaves a large excess to later."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.datatypes.discarded import DISCARDED

@@ -1,7 +1,5 @@
 """The optional parts of a server are found by their class."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.dispatch.parts import Parts

@@ -1,7 +1,5 @@
 """Code paths of the engine that few commands use."""
 
-from __future__ import annotations
-
 from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 

@@ -1,7 +1,5 @@
 """The cluster rule: which commands run here, which are redirected and which are refused."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.dispatch.clients.connection import ClientConnection

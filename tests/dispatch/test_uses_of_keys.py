@@ -3,8 +3,6 @@
 tests/oracle/server/test_side_effects.py compares the rest with Redis in more detail.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

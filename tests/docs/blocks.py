@@ -5,8 +5,6 @@ block that begins with the comment `# NAME.py`, because some programs that show 
 captions.  A literal block that `::` introduces has no language; it is found so that a test can refuse it.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Models that pages download from Hugging Face; they are kept in build/models for the next run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from docs.blocks import ROOT

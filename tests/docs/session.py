@@ -14,8 +14,6 @@ programs are those of this source tree, and primaries begin a sync at once.  `te
 has a session with the installed programs.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

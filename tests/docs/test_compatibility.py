@@ -1,7 +1,5 @@
 """The lists of differences are complete and correct: compared with commands, directives and live servers."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

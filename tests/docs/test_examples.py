@@ -1,7 +1,5 @@
 """The programs in examples/ work as described."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

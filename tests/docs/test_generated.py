@@ -1,7 +1,5 @@
 """The committed parts of the documentation that programs write are current."""
 
-from __future__ import annotations
-
 import importlib
 import sys
 from collections.abc import Callable, Iterator

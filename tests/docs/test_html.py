@@ -1,7 +1,5 @@
 """Every page reaches the HTML manual.  `make docs` runs `missing_headings` on the real build."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Each page is one session (see session.py).  The tests fail when a page and the program no longer agree.
 """
 
-from __future__ import annotations
-
 import configparser
 
 import pytest

@@ -1,7 +1,5 @@
 """The recipe for a new command works: its module is found, and its test passes."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

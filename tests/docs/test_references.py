@@ -1,7 +1,5 @@
 """Files that pages and templates refer to exist, and GitHub's issue forms are valid."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

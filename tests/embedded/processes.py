@@ -1,7 +1,5 @@
 """What tests do with real processes, above all those of `miniredis.open`."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

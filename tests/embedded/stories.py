@@ -3,8 +3,6 @@
 The tests for Windows call each story.  Those for macOS run them all as a program: `stories.py FOLDER`.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
 from pathlib import Path

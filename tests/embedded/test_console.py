@@ -1,7 +1,5 @@
 """`miniredis console PATH`."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """A folder remembers its limits, but evicts only while a process that has named the policy has it open."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

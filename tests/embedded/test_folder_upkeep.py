@@ -1,7 +1,5 @@
 """What a folder of `miniredis.open` does without being told: it remembers, shrinks, recovers, and keeps no password."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """What users of SQLite expect: special names, backups, reading only, and a folder at rest after the program."""
 
-from __future__ import annotations
-
 import os
 import pickle
 import shutil

@@ -1,7 +1,5 @@
 """`miniredis.open` in programs that patch Python, hold locks, or are about to end."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 `interleavings/__init__.py` describes the parts.  MINIREDIS_FIRST_SEED repeats the seeds of a night.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

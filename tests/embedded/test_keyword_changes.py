@@ -1,7 +1,5 @@
 """A change of keywords loses no data: not by other names of files, not by a failed save, and not by a kill."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

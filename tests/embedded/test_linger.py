@@ -1,7 +1,5 @@
 """`linger=` keeps the server after the last close."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`miniredis.open` in one process: clients, keywords, paths, and the causes of failed starts."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import gc

@@ -1,7 +1,5 @@
 """Blocks of the log that a power cut has lost: the start keeps all synced writes, and never loads a damaged one."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from random import Random

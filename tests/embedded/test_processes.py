@@ -1,7 +1,5 @@
 """Many processes on one path, any of which is killed."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

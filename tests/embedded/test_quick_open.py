@@ -1,7 +1,5 @@
 """A large folder is opened without loading it, and `snapshot=False` leaves out the last snapshot."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

@@ -1,7 +1,5 @@
 """What reloaders and notebooks do: they open a database again with other keywords, and drop it without closing it."""
 
-from __future__ import annotations
-
 import gc
 import os
 import pickle

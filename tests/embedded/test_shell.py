@@ -1,7 +1,5 @@
 """`miniredis shell`: its three kinds of input, and output that is the same as redis-cli's."""
 
-from __future__ import annotations
-
 import io
 import os
 import pty
@@ -17,7 +15,7 @@ import reference_servers
 from embedded.processes import ENVIRONMENT, eventually, is_served, kill_server
 from miniredis.app.main import main
 
-Shell = Callable[..., tuple[object, bytes]]
+type Shell = Callable[..., tuple[object, bytes]]
 
 SCRIPT = rb"""
 flushall

@@ -1,7 +1,5 @@
 """A last close that spends long on its snapshot names the remedy."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

@@ -1,7 +1,5 @@
 """The sockets of a database are outside of its folder, unless a process cannot reach them there."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 import tempfile

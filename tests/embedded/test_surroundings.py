@@ -1,7 +1,5 @@
 """The server of `miniredis.open` among endless scripts, removed installs and unusual programs."""
 
-from __future__ import annotations
-
 import os
 import signal
 from contextlib import suppress

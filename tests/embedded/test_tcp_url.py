@@ -1,7 +1,5 @@
 """`db.tcp_url`: one URL for all processes, a port that stays bound, and a secret that nothing turns off."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """`miniredis.open` under the real gunicorn and uWSGI, which fork their workers from the process that has called it."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

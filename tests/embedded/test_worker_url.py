@@ -1,7 +1,5 @@
 """`db.worker_url`: its clients alone may use the reserve, also after the folder's server was replaced."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from urllib.parse import urlsplit

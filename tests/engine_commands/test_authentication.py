@@ -1,7 +1,5 @@
 """AUTH and HELLO."""
 
-from __future__ import annotations
-
 import pytest
 
 from config.building import config_with

@@ -1,7 +1,5 @@
 """CLIENT and other commands about clients and the server."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.dispatch.postponing.pause import FOR_FAILOVER

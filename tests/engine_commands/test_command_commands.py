@@ -1,7 +1,5 @@
 """COMMAND, COMMAND INFO and COMMAND DOCS, whose descriptions are encoded only once."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.commands.declaration import Command, CommandGroup

@@ -1,7 +1,5 @@
 """DEBUG subcommands that end, restart or pause the server."""
 
-from __future__ import annotations
-
 import pytest
 
 from config.building import config_with

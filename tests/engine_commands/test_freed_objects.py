@@ -1,7 +1,5 @@
 """INFO counts the entries that were freed in steps."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

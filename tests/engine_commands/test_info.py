@@ -1,7 +1,5 @@
 """The counters and figures of INFO."""
 
-from __future__ import annotations
-
 import pytest
 
 from config.building import config_with

@@ -1,7 +1,5 @@
 """The lines of INFO are the same in C, which is compiled here, and in Python."""
 
-from __future__ import annotations
-
 from types import ModuleType
 
 from hypothesis import example, given

@@ -1,7 +1,5 @@
 """Every structure counts toward used_memory with about the bytes that it takes, and gives them back."""
 
-from __future__ import annotations
-
 import gc
 import tracemalloc
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The figures of INFO memory and MEMORY STATS add up for any size of the process."""
 
-from __future__ import annotations
-
 import pytest
 
 from config.building import config_with

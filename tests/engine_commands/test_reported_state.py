@@ -1,7 +1,5 @@
 """What HELLO, ACL, INFO and LATENCY report after refusals, many errors and slow periodic work."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.app.upkeep import Upkeep

@@ -1,7 +1,5 @@
 """ACL roles."""
 
-from __future__ import annotations
-
 import hiredis
 import pytest
 

@@ -1,7 +1,5 @@
 """MULTI, EXEC, WATCH: Redis's rules."""
 
-from __future__ import annotations
-
 from miniredis.testing.memory import MemoryServer
 
 

@@ -1,7 +1,5 @@
 """Options, subcommands and directives of Valkey 9.2, by its documentation: no such server is at hand as an oracle."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

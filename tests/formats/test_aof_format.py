@@ -39,7 +39,7 @@ def read(
             return found, reader
 
 
-Checksum = Callable[[int, int], bytes]
+type Checksum = Callable[[int, int], bytes]
 
 
 def batch(*commands: list[bytes], checksum: Checksum = checksum_line) -> bytes:

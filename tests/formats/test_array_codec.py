@@ -1,7 +1,5 @@
 """Arrays in RDB files, in logs, and their digests."""
 
-from __future__ import annotations
-
 import pytest
 
 from keyspace.saving import as_commands

@@ -1,7 +1,5 @@
 """Compressed bitmaps of Redis 8.12 are loaded as strings with the same bits."""
 
-from __future__ import annotations
-
 from struct import pack
 
 import pytest
@@ -16,7 +14,7 @@ from miniredis.formats.rdb_values import build_registry
 REGISTRY = build_registry(EncodingLimits())
 BITMAP = 33
 #: A container: its number, how many positions it has, and its data.
-Part = tuple[int, int, bytes]
+type Part = tuple[int, int, bytes]
 
 
 def positions(*found: int) -> tuple[int, bytes]:

@@ -1,7 +1,5 @@
 """RDB data in the compressed envelope of Valkey 9.2."""
 
-from __future__ import annotations
-
 import sys
 from compression import zstd
 from contextlib import suppress

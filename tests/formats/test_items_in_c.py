@@ -1,7 +1,5 @@
 """Strings, listpacks and stream nodes written in C, which is compiled here, equal those written in Python."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import takewhile
 from types import ModuleType

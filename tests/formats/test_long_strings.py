@@ -1,7 +1,5 @@
 """Strings that are written in steps load as they were, and no step has much output."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

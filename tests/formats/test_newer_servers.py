@@ -1,7 +1,5 @@
 """Data of newer servers is loaded where miniredis supports it, and refused with its name otherwise."""
 
-from __future__ import annotations
-
 import pytest
 
 from formats.payloads import sealed

@@ -1,7 +1,5 @@
 """The notes in a snapshot."""
 
-from __future__ import annotations
-
 from miniredis.formats.notes import Notes
 
 

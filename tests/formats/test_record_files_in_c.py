@@ -1,7 +1,5 @@
 """The records in C write what RdbWriter writes, and load what RdbReader loads."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """RDB files for Valkey 9: another magic and another encoding of field expiries."""
 
-from __future__ import annotations
-
 from keyspace.saving import load, saved
 from miniredis.formats.registry import VALKEY_RDB_VERSION
 from miniredis.testing.memory import MemoryServer

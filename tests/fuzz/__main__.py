@@ -4,8 +4,6 @@ Without `--atheris` the loop of this package mutates inputs, with a seed that is
 by the lines that an input reaches (`pip install '.[fuzz]'`).  Failing inputs are kept in tests/fuzz/cases/.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import resource

@@ -1,7 +1,5 @@
 """Every target, by name."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from fuzz import calls, documents, moves, searches, shortcuts, sketches, streams, texts, values, vectors

@@ -4,8 +4,6 @@ An input is lines of words.  Afterwards the data must survive saving and loading
 invalid value.
 """
 
-from __future__ import annotations
-
 from fuzz.loop import Target
 from fuzz.values import MAKING, STREAM, USES, Server
 from miniredis.resp.encoder import encode_command

@@ -1,7 +1,5 @@
 """Fuzz targets for JSON documents and for the libraries of scripts.  If C was built, it must agree with its twins."""
 
-from __future__ import annotations
-
 import contextlib
 from functools import cache
 

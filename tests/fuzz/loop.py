@@ -5,8 +5,6 @@ seeded, so that the same number of runs always has the same inputs.  A failing i
 run first from then on.
 """
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -21,7 +19,7 @@ AWKWARD_BYTES = bytes.fromhex("000102 0d0a20 22272d2b30395c 7f8081bfc0c1c2c3 e0f
 AWKWARD_NUMBERS = (b"-1", b"0", b"00", b"2147483648", b"9223372036854775807", b"9223372036854775808",
     b"18446744073709551615", b"-9223372036854775808", b"1e400", b"nan", b"inf")  # fmt: skip
 
-Run = Callable[[bytes], None]
+type Run = Callable[[bytes], None]
 
 
 class Target:

@@ -3,8 +3,6 @@
 The first byte of an input chooses a kind of data; each further one, a command that runs between two steps.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 from fuzz.loop import Target

@@ -4,8 +4,6 @@
 description and redis-server's behaviour, and share no code with what they check.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Fuzz targets for the inverted index: any text is found by its own words, and saved postings are checked."""
 
-from __future__ import annotations
-
 from fuzz.loop import Target
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS, split_words
 from miniredis.modules.search.base.ast import Intersection, Not, Union, Word

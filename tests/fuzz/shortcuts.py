@@ -1,7 +1,5 @@
 """Fuzz targets for functions in C that take a user's bytes; the result must be that of Python."""
 
-from __future__ import annotations
-
 from fuzz.loop import Target
 from miniredis.datatypes.flat_forms import HASH_LISTPACK, SET_LISTPACK
 from miniredis.datatypes.intsets import EMPTY_INTSET, intset_adopt, intset_compare, intset_has

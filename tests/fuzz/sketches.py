@@ -3,8 +3,6 @@
 An input is a line that names a kind of random_calls.py, and commands for the values that it has made.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from random import Random
 

@@ -1,7 +1,5 @@
 """Fuzz targets that parse streams: requests, replies, AOF and RDB files.  Every split gives the same result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 

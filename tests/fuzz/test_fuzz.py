@@ -1,7 +1,5 @@
 """The short form of `make fuzz`: kept cases, seeds and some mutations of each target, the same in every run."""
 
-from __future__ import annotations
-
 import contextlib
 import tracemalloc
 from collections.abc import Callable

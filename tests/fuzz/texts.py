@@ -3,8 +3,6 @@
 They are redis.conf, ACL rules, the AOF manifest, bus frames, nodes.conf, sentinel messages and glob patterns.
 """
 
-from __future__ import annotations
-
 import contextlib
 
 from config.building import loaded, no_files, values

@@ -1,7 +1,5 @@
 """Payloads of values in every encoding, and the target that restores mutated payloads and then uses the values."""
 
-from __future__ import annotations
-
 import struct
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Fuzz targets for saved vectors: payloads of vector sets, and the links of a graph."""
 
-from __future__ import annotations
-
 from array import array
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Mistakes that are common in such servers and that no other test covers; test_tables.py lists them all."""
 
-from __future__ import annotations
-
 import ast
 import gc
 import socket

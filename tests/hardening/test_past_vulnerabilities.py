@@ -1,7 +1,5 @@
 """Classes of past Redis vulnerabilities, each with a test that would show it here; test_tables.py lists them all."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from random import Random
 

@@ -1,7 +1,5 @@
 """Which tests cover which common mistake and which class of past vulnerabilities; all of these tests exist."""
 
-from __future__ import annotations
-
 import ast
 from functools import cache
 from pathlib import Path

@@ -6,8 +6,6 @@ it began, or never.  `check_appends` checks lists to which every client appends 
 two reads, one must be a prefix of the other, and real time and each client's order must agree with it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import inf

@@ -1,7 +1,5 @@
 """The checker accepts linearizable histories and refuses others."""
 
-from __future__ import annotations
-
 import pytest
 
 from history.checker import NEVER, Append, Operation, Seen, check_appends, linearizable

@@ -1,7 +1,5 @@
 """Checks the memory count of a database."""
 
-from __future__ import annotations
-
 from miniredis.keyspace.database import Database
 
 

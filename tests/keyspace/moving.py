@@ -1,7 +1,5 @@
 """Runs commands on two servers, of which one moves all its data again and again."""
 
-from __future__ import annotations
-
 from keyspace.test_view import LARGE
 from keyspace.views import contents, new_server, run_all
 from miniredis.app.reclaiming.defrag_walks import describe_classes, walk

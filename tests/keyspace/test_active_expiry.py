@@ -1,7 +1,5 @@
 """Active expiry deletes expired keys within a time limit; memory of flushed keys is freed in slices."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.app.upkeep import Upkeep

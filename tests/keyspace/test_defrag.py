@@ -1,7 +1,5 @@
 """The walker of defragmentation moves what only the data refers to, and nobody can tell."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Eviction in a keyspace that is large enough for samples to serve several evictions."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.keyspace.eviction import BATCHED_FROM

@@ -1,7 +1,5 @@
 """Fields and members expire by their time, and a command about some of them does not pay for all the others."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """`KeyPrefixes` answers as `bytes.startswith` does for a tuple of the same prefixes."""
 
-from __future__ import annotations
-
 from itertools import product
 from random import Random
 

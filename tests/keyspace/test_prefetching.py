@@ -1,7 +1,5 @@
 """Before a pipeline runs, the server prefetches the memory that its look-ups will read."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

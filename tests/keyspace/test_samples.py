@@ -1,7 +1,5 @@
 """INFO measures a database again only when its last sample is out of date."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.keyspace.samples import KEYS_A_CHANGE, Purpose, Sample, Samples

@@ -1,7 +1,5 @@
 """A checkpoint writes short strings in batches.  In the compiled build C does that, with the same results."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Saving and loading all keys as an RDB file, in steps."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """A snapshot without a fork has the data of its first moment, whatever commands do between its steps."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from random import Random

@@ -1,7 +1,5 @@
 """Runs a snapshot without a fork step by step, and compares it with a blocking save of the same moment."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from keyspace.saving import Collected, feed_whole
@@ -17,7 +15,7 @@ from miniredis.persistence.functions import StoredFunctions
 from miniredis.testing.memory import START_MS, MemoryClient, MemoryServer
 from modules.servers import configured, server_of
 
-Words = list[bytes]
+type Words = list[bytes]
 NEVER_NS = 1 << 60
 
 

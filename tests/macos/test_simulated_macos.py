@@ -10,8 +10,6 @@ The code has not run on a Mac.  These checks are made on Linux instead:
   backed up and restored.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess
@@ -38,7 +36,7 @@ AT_ONCE = 50
 
 pytestmark = pytest.mark.slow
 
-Start = Callable[..., ServerProcess]
+type Start = Callable[..., ServerProcess]
 
 
 def simulated(polling: str, syncs: Path) -> dict[str, str]:

@@ -4,8 +4,6 @@ In the texts, `X` stands for an area: the prefix of some keys, and the name of t
 command with several keys name the area in only one position.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Final

@@ -1,7 +1,5 @@
 """A server and its client; a file that needs modules or data in them has its own fixture `served`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

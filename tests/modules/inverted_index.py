@@ -1,7 +1,5 @@
 """Lets tests choose the inverted index in C or in Python, whether or not the package was compiled."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import ModuleType

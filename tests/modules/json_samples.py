@@ -1,7 +1,5 @@
 """Seeded documents and paths, and the comparison of the JSON functions in C with their twins."""
 
-from __future__ import annotations
-
 import json
 import struct
 from collections.abc import Callable

@@ -3,15 +3,13 @@
 The model shares no code with the server.  It finds nodes with one function for each step, and builds a new document.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from random import Random
 from typing import Any
 
-Keys = tuple[str | int, ...]
-Step = Callable[[Any], list[str | int]]
+type Keys = tuple[str | int, ...]
+type Step = Callable[[Any], list[str | int]]
 LARGEST = (1 << 63) - 1
 
 

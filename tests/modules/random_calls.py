@@ -1,7 +1,5 @@
 """Seeded calls of the commands of time series, filters and sketches, with usual and awkward values."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 

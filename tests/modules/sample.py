@@ -1,7 +1,5 @@
 """A module as a user would write it: a type, commands that work, and commands that fail in some way."""
 
-from __future__ import annotations
-
 from twisted.internet.defer import Deferred, fail
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY

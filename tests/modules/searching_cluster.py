@@ -1,7 +1,5 @@
 """A cluster in memory whose nodes send requests to each other, and one server with the same documents."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager

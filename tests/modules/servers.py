@@ -1,7 +1,5 @@
 """Servers in memory with modules, for the tests of this folder."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from types import SimpleNamespace

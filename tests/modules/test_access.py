@@ -1,7 +1,5 @@
 """No command of a module gives a user access to keys outside the user's patterns."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 
@@ -14,7 +12,7 @@ from modules.command_examples import DATA, ON_INDEX, ON_KEYS, WITHOUT_KEYS, crea
 from modules.searching_cluster import SearchingCluster
 from modules.servers import call, serving
 
-Route = Callable[[MemoryClient, list[bytes]], bytes]
+type Route = Callable[[MemoryClient, list[bytes]], bytes]
 
 
 def directly(client: MemoryClient, argv: list[bytes]) -> bytes:

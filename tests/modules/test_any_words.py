@@ -1,7 +1,5 @@
 """Commands of the shipped modules reply to any arguments, without an exception and within the limits."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """A command of a user's module may be `async def`."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

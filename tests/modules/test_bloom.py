@@ -1,7 +1,5 @@
 """Bloom and cuckoo filters: no false negatives, few false positives, limited memory, and the replies of RedisBloom."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

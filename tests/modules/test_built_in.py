@@ -1,7 +1,5 @@
 """Built-in modules serve commands without being loaded; each is imported on first use."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

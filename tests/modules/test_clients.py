@@ -1,7 +1,5 @@
 """redis-py's classes for the modules of Redis, used with a server process in both protocols."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

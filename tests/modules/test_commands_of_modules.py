@@ -1,7 +1,5 @@
 """What the commands of a module may do, and how their errors are handled."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.modules.api import Context, server_of

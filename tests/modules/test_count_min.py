@@ -1,7 +1,5 @@
 """Count-min sketches of Redis 8.12: counters of several sizes, and negative increments."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.formats.errors import FormatError

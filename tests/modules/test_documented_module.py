@@ -1,7 +1,5 @@
 """The module in the documentation works exactly as it is shown."""
 
-from __future__ import annotations
-
 import re
 import sys
 import textwrap

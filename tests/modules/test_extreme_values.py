@@ -3,8 +3,6 @@
 Requests are generated from the syntax that each command declares.  Search and vector sets have tests of their own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf, nan
 from random import Random

@@ -1,7 +1,5 @@
 """JSON documents: both kinds of paths, the replies of RedisJSON, and limits on the size of documents."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

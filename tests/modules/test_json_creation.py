@@ -1,7 +1,5 @@
 """json-auto-create-deep-paths: JSON commands that write create the objects that are missing on their path."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The JSON functions in C give the results of their twins in Python."""
 
-from __future__ import annotations
-
 from decimal import Decimal
 from math import inf, nextafter
 from random import Random

@@ -1,7 +1,5 @@
 """Packed documents behave like all others, and need less memory."""
 
-from __future__ import annotations
-
 import json
 import struct
 import sys

@@ -1,7 +1,5 @@
 """A JSON command reads all of its input, and changes each match once or nothing; its log gives the same data."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """The index of labels follows the series of a database from the first one on, so that no query examines all keys."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.datatypes.table import Table

@@ -1,7 +1,5 @@
 """Loading and unloading a module adds and removes all of it: commands, types, directives, categories, timers."""
 
-from __future__ import annotations
-
 import importlib.metadata
 import sys
 from importlib.metadata import EntryPoint, EntryPoints

@@ -1,7 +1,5 @@
 """The server leaves the values of users' modules as they are, and frees those with reference cycles."""
 
-from __future__ import annotations
-
 import weakref
 from dataclasses import dataclass
 from itertools import count

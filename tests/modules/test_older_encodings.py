@@ -1,7 +1,5 @@
 """Values and index definitions load in every encoding version that Redis's modules have written."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

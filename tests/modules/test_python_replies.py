@@ -1,7 +1,5 @@
 """A command of a user's module returns ordinary Python values."""
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
 from decimal import Decimal
 from http import HTTPMethod, HTTPStatus

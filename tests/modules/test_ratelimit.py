@@ -1,7 +1,5 @@
 """CL.THROTTLE allows requests within the rate, and no others."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

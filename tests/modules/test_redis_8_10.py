@@ -1,7 +1,5 @@
 """Time series and filters answer as Redis 8.10 where the reference servers are older, and drop no part of a request."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Time series keep their samples packed in memory, and lose no bit of them."""
 
-from __future__ import annotations
-
 import sys
 from array import array
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """COMMAND and ACL CAT show the commands of unused modules from a file that the build writes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Time series: samples, aggregation, compaction rules, labels, and the replies of RedisTimeSeries."""
 
-from __future__ import annotations
-
 from array import array
 from itertools import pairwise
 from random import Random

@@ -1,7 +1,5 @@
 """The C functions of series, filters and sketches give the same replies, log and dumps as their twins in Python."""
 
-from __future__ import annotations
-
 import sys
 from array import array
 from collections.abc import Iterator

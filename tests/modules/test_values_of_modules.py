@@ -1,7 +1,5 @@
 """Values of module types are saved, loaded, copied, compared and measured like built-in types."""
 
-from __future__ import annotations
-
 import gc
 import json
 import tracemalloc

@@ -1,7 +1,5 @@
 """Vector sets: replies, replication and saving."""
 
-from __future__ import annotations
-
 import random
 import struct
 from collections.abc import Callable

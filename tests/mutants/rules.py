@@ -1,7 +1,5 @@
 """The rules that `make mutants` changes, and why some changes cannot be noticed."""
 
-from __future__ import annotations
-
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.slot_export import Export
 from miniredis.cluster.migration.slot_import import Import

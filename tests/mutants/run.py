@@ -11,8 +11,6 @@ time, and fails unless each mutant fails a test or has a reason in that file.  T
 of fast tests.  ARGS names subjects or functions, such as `ARGS='sentinels Roster.is_majority'`.
 """
 
-from __future__ import annotations
-
 import gc
 import inspect
 import os

@@ -5,8 +5,6 @@ at a time and compares everything that each client received after each step: blo
 mismatch is reported with the commands that led to it, and accepted only by `oracle/differences.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 

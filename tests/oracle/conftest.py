@@ -5,8 +5,6 @@ Use: `oracle.compare(["SET k v", [b"GET", b"k"]], resp=3)`; see comparison.py.  
 and a comparison flushes them first.  The fixtures are session-scoped, so Hypothesis tests may take them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack
 

@@ -5,8 +5,6 @@ nothing about miniredis, but all later tests would fail.  So the interrupted tes
 process, and a warning shows the crash report.  A test that fails while all servers are alive is not repeated.
 """
 
-from __future__ import annotations
-
 import subprocess
 import warnings
 from collections.abc import Callable

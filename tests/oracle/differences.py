@@ -4,8 +4,6 @@ The oracle tests accept a different reply only when an entry here matches the co
 `test_differences.py` runs the example of each entry, so an entry that is outdated fails.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

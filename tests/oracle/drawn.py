@@ -4,8 +4,6 @@
 Words come from the pools of grammar.py and of this module, which are small, so that commands use each other's keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Final

@@ -5,8 +5,6 @@ registry of commands and the table of directives, and tells the oracle tests wha
 differ are in differences.py, which the page shows as well.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 #: Reason -> missing commands of Valkey 9.1; a subcommand is written `container|name`.

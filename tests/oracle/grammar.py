@@ -7,8 +7,6 @@ Omitted is what two correct servers answer differently: the time (of a relative 
 random results, entry IDs chosen by the server, the order of scans; and what would exhaust the memory (huge offsets).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 from typing import Final
@@ -16,8 +14,8 @@ from typing import Final
 from oracle.normalise import Normaliser, shape, unordered
 from oracle.wire import Connection, frame_end
 
-Words = list[bytes]
-Tree = dict[bytes, object]
+type Words = list[bytes]
+type Tree = dict[bytes, object]
 
 #: Groups of COMMAND DOCS with a sequence test of their own.
 GROUPS: Final = ("string", "list", "hash", "set", "sorted-set", "stream", "bitmap", "hyperloglog", "geo", "generic")

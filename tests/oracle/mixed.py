@@ -3,8 +3,6 @@
 The values come from the pools of grammar.py.  Words in capitals are kept, and `<name>` is drawn from a pool.
 """
 
-from __future__ import annotations
-
 from hashlib import sha1
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """Random commands of modules, made from their syntax: names in braces are values, ?[...] is optional."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from random import Random

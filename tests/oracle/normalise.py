@@ -4,14 +4,12 @@ A normaliser takes a raw reply and returns the bytes to compare.  It keeps the b
 blanks parts, so that a wrong type or a wrong count is still noticed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 
 from oracle.wire import frame_end
 
-Normaliser = Callable[[bytes], bytes]
+type Normaliser = Callable[[bytes], bytes]
 
 
 def elements(reply: bytes) -> tuple[bytes, list[bytes]]:

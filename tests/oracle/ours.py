@@ -1,7 +1,5 @@
 """miniredis in this process, without a reactor or sockets, with the same interface as the real servers."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -5,8 +5,6 @@ The lists were read from live servers (COMMAND in both modes of Valkey, CONFIG G
 and Redis 7.0 has what Valkey removed.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 #: Every command of Valkey 9.1; a subcommand as `container|name`.

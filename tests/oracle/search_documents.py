@@ -1,7 +1,5 @@
 """Random schemas and documents with the values that applications store, and updates of them."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Keeps the indexes of the real search module comparable with those of miniredis."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from oracle.comparison import Peer

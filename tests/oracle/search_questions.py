@@ -1,7 +1,5 @@
 """Random FT.SEARCH and FT.AGGREGATE commands about the documents of search_documents.py."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ Rules: a server started here ends with the test run, even when the run is killed
 loopback only; it writes only to its directory.
 """
 
-from __future__ import annotations
-
 import ctypes
 import shutil
 import signal

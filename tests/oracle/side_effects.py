@@ -4,8 +4,6 @@
 runs one on fresh keys.  These are restored with an idle time and a counter, so that no test waits for them to age.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from random import Random

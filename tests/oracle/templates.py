@@ -1,7 +1,5 @@
 """Random commands from templates, drawn with a seed, and how to shorten a sequence that fails."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from random import Random

@@ -1,7 +1,5 @@
 """A crash of a reference server costs one repeated test, and hides no difference."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

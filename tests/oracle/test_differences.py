@@ -3,8 +3,6 @@
 Entries without an example need more than the commands of one client; their reasons name the test.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

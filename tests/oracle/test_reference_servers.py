@@ -1,7 +1,5 @@
 """The reference servers have the versions whose behaviour miniredis follows."""
 
-from __future__ import annotations
-
 import pytest
 
 from oracle.comparison import Peer

@@ -1,7 +1,5 @@
 """Tests of the tools that the oracle tests use."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -4,16 +4,14 @@ Replies are interpreted only to find their end; tests compare the bytes as recei
 the stream.  `Frame` trees are for normalisers only.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import time
 from collections.abc import Sequence
 
-Command = Sequence[bytes]
+type Command = Sequence[bytes]
 #: A client's number and its command.
-Step = tuple[int, str | Command]
+type Step = tuple[int, str | Command]
 
 #: Seconds to wait for a reply before the test fails: many, because several processes share two cores.
 REPLY_SECONDS = 30.0

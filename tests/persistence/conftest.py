@@ -1,7 +1,5 @@
 """The fixture `start`: `start(appendonly="yes")` gives a server that has loaded the files of the test's directory."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import suppress

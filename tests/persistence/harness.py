@@ -1,7 +1,5 @@
 """A server in memory with files in a temporary directory, a disk that can fail, and a thread that tests run."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -262,7 +260,7 @@ class DiskServer(MemoryServer):
 
 
 #: The fixture `start`.
-Start = Callable[..., DiskServer]
+type Start = Callable[..., DiskServer]
 
 
 class DiskClient(MemoryClient):

@@ -1,7 +1,5 @@
 """The append-only file: writing, syncing, loading, damage and rewriting."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from functools import partial

@@ -1,7 +1,5 @@
 """BACKUP: a server started from the backup has the data of the seal, whatever happened to the server's own files."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """miniredis-check-rdb and miniredis-check-aof."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The code of forked children, run in this process; bases made of commands; smaller file operations."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
@@ -21,7 +19,7 @@ from miniredis.persistence import child as child_module
 from miniredis.persistence import snapshots as snapshots_module
 from persistence.harness import Start, fill
 
-Run = Callable[..., tuple[int, bytes]]
+type Run = Callable[..., tuple[int, bytes]]
 
 
 class Exited(BaseException):

@@ -3,8 +3,6 @@
 `make crash` runs many rounds with the installed program and reports how many writes were acknowledged.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re

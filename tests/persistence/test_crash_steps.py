@@ -1,7 +1,5 @@
 """The process ends at any file operation: the next start restores every acknowledged write and no other data."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -14,7 +12,7 @@ from persistence.harness import Crash, CrashingDisk, DiskServer
 
 pytestmark = pytest.mark.slow
 
-Script = Callable[[DiskServer, Callable[[], None]], None]
+type Script = Callable[[DiskServer, Callable[[], None]], None]
 
 
 def rewrite(server: DiskServer, write: Callable[[], None], times: int = 1) -> None:

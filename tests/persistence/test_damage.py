@@ -1,7 +1,5 @@
 """Files cut at any byte or with a flipped bit: they load as the same data or a promised prefix, or stop the start."""
 
-from __future__ import annotations
-
 import os
 import random
 import re
@@ -16,7 +14,7 @@ from miniredis.persistence.checks import check_aof
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer, fill, follow_remedy
 
-Count = Callable[[str, int], None]
+type Count = Callable[[str, int], None]
 LOG = {"appendonly": "yes", "aof_timestamp_enabled": "yes"}
 #: `make crash` flips some thousand bits.
 FLIPS = int(os.environ.get("MINIREDIS_FLIPS", "300"))

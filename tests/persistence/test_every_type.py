@@ -1,7 +1,5 @@
 """Every registered type of value, small and large, through every form of file and both ways to write it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One disk operation fails, or all from one on: no acknowledged write is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 
@@ -10,7 +8,7 @@ import pytest
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer, FaultyDisk, only_the
 
-Fails = Callable[[int, str], bool]
+type Fails = Callable[[int, str], bool]
 
 
 class QuickDisk(FaultyDisk):

@@ -1,7 +1,5 @@
 """Work that waits for the disk: it runs once, in the thread or in the caller that cannot wait for the thread."""
 
-from __future__ import annotations
-
 import weakref
 from threading import Event, Thread
 

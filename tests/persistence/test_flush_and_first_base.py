@@ -1,7 +1,5 @@
 """What a restart finds after FLUSHALL, and while the log that CONFIG SET turned on has no base yet."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Data that was not loaded is never overwritten, the user is told of it, and each remedy that a refusal names works.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re
@@ -25,9 +23,9 @@ from persistence.harness import DiskServer, follow_remedy
 OPTIONS = {"appendonly": "yes", "save": "3600 1", "forkless_policy": "prefer-forkless", "rdbcompression": "no"}
 #: Each version of the folder has one key, with its name.  They are equally long, so sizes do not tell files apart.
 OLDER, PRESENT, NEWER, FOREIGN = b"<older>", b"<today>", b"<newer>", b"<other>"
-Keys = set[bytes]
+type Keys = set[bytes]
 #: Starts a server in a folder, writes all files anew and stops it.  Returns the loaded keys and the warnings.
-Session = Callable[[Path], tuple[Keys, list[str]]]
+type Session = Callable[[Path], tuple[Keys, list[str]]]
 
 
 class UnsyncedDisk(Disk):

@@ -1,7 +1,5 @@
 """Files that the server writes without a fork: when it does so, what they contain, and a slow or failing disk."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Free memory: that of the machine, or less where control groups limit a container."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

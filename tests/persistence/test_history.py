@@ -1,7 +1,5 @@
 """aof-history-seconds, `miniredis history` and `miniredis restore`: a restored folder has the digest of its moment."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

@@ -1,7 +1,5 @@
 """When the files of indexes are written, and that a bad one is never read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import count

@@ -1,7 +1,5 @@
 """One server at a time writes the append-only files of one name."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

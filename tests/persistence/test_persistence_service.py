@@ -1,7 +1,5 @@
 """Persistence with a reactor: work in the thread, loading in time slices, stopping."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from queue import Empty, Queue

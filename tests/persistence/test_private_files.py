@@ -1,7 +1,5 @@
 """New files are for their owner alone, and those that the owner has opened to a group stay so."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The directive rdb-format: the server version for which files and payloads are written."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

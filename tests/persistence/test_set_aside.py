@@ -1,7 +1,5 @@
 """DEBUG RELOAD and DEBUG LOADAOF with damaged files keep the server's data."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from persistence.harness import DiskServer, Start, fill

@@ -1,7 +1,5 @@
 """SAVE, BGSAVE, save points, and loading at the start."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Which files the start loads in every combination of them; no file is overwritten before it was loaded."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from functools import partial

@@ -1,7 +1,5 @@
 """An exception from a signal handler never leaves the reply of one call to the next, and never reaches a server."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Requests and replies are the same in C, in Python and in redis-py."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

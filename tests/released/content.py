@@ -1,7 +1,5 @@
 """The data in files/: the commands that write it, and reading back keys of every type."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from hashlib import sha256
 
@@ -10,7 +8,7 @@ import hiredis
 from oracle.wire import SocketConnection
 
 #: Send a command and return the reply.
-Call = Callable[..., object]
+type Call = Callable[..., object]
 
 #: Longer values are stored in contents.json as their SHA-256.
 LONGEST_SHOWN = 200

@@ -1,7 +1,5 @@
 """The data that releases from 3299fbaa on also store, and the queries whose replies are in extensions.json."""
 
-from __future__ import annotations
-
 from released.content import Call
 from released.queries import run
 

@@ -3,8 +3,6 @@
 They are two because a folder with search indexes gets no key map.  They are ZIP files because a key map needs 1 MB.
 """
 
-from __future__ import annotations
-
 from released import content, extensions, queries
 from released.content import Call
 

@@ -5,8 +5,6 @@ stores its answers.  The folder history_214acce has these, that server's files, 
 0.9 wrote for the same writes.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import socket

@@ -5,8 +5,6 @@
 SERVER is the release's `miniredis-server`.  FOLDER gets its log, and its answers about the data.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """The large values that releases from 1ebbb7c0 on store as pages, with patches and with records for new expiries."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from hashlib import sha256
 

@@ -1,7 +1,5 @@
 """The long pending lists that releases from 541c549a on store as pages."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from hashlib import sha256
 

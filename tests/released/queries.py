@@ -1,7 +1,5 @@
 """The data that releases from 82fc7e96 on also store, and the queries whose replies are in answers.json."""
 
-from __future__ import annotations
-
 import shlex
 import struct
 import time

@@ -1,7 +1,5 @@
 """The data that releases from d5e0b395 on store in segments, with replaced and deleted records, a swap and a tail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from released import folders

@@ -1,7 +1,5 @@
 """A cluster with moved slots, as releases from d5e0b395 on store it: each shard's data has a record of its slots."""
 
-from __future__ import annotations
-
 from released.content import Call
 
 from system.nodes import until

@@ -1,7 +1,5 @@
 """What the first release accepted gives the same data here: from its snapshot, its log and that of a replica."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

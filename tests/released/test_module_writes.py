@@ -1,7 +1,5 @@
 """Writes that are now refused or give another result replay as they ran: from a log of 0.7, and from Redis."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

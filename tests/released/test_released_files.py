@@ -1,7 +1,5 @@
 """Files written by released versions of miniredis are loaded completely."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil
@@ -47,7 +45,7 @@ WITH_PAGES = releases_with("pages.zip")
 WITH_PENDING = releases_with("pending.zip")
 MODULES = [word for name in content.MODULES for word in ("--loadmodule", f"miniredis.modules.{name}")]
 
-Start = Callable[..., content.Call]
+type Start = Callable[..., content.Call]
 
 
 @pytest.fixture(params=RELEASES)

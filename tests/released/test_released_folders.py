@@ -1,7 +1,5 @@
 """The saved indexes, the history and the settings of a released folder are used, not only tolerated."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from contextlib import closing, contextmanager

@@ -4,8 +4,6 @@ SOURCE is a checkout of the release, and PYTHON an interpreter that has it insta
 Each release adds a folder to files/ and does not change the older ones.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

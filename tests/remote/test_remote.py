@@ -1,7 +1,5 @@
 """The asynchronous client, the blocking client, and the way of a command through a cluster."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

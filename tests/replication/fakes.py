@@ -1,7 +1,5 @@
 """Servers in memory whose invariants are checked after each event, and a fake server whose bytes a test chooses."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 

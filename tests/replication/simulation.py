@@ -8,8 +8,6 @@ one history never decreases.  At the end all faults are removed, one server is t
 DIGEST is the same on each.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
 

@@ -1,7 +1,5 @@
 """The replication backlog and its readers, in step or behind."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Snapshots for full syncs without a fork, and a replica that writes one while its primary's stream goes on."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """The decoder in C parses several commands of a primary at once.  The offset still counts them one by one."""
 
-from __future__ import annotations
-
 from itertools import accumulate
 
 import pytest

@@ -1,7 +1,5 @@
 """Old servers, snapshots without a stream, function libraries, time slices and exceptions."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.dispatch.forkless import forkless_snapshots

@@ -1,7 +1,5 @@
 """Replication with real files, processes and sockets: snapshots by forked children, unnamed files, TCP links."""
 
-from __future__ import annotations
-
 import os
 import select
 import socket

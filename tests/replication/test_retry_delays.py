@@ -1,7 +1,5 @@
 """Primaries whose data or commands a replica cannot load: its own data stays, the reason is shown, the pauses grow."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

@@ -1,7 +1,5 @@
 """Primaries and replicas in memory: syncs, promotions, timeouts and what INFO shows."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Random runs of replication, see simulation.py.  `make system` runs more seeds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Units of the replica's side: the handshake, separating the snapshot from the stream, applying commands."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """WAIT, WAITAOF, FAILOVER, min-replicas-to-write, and commands refused by primaries and by replicas."""
 
-from __future__ import annotations
-
 import gc
 import re
 import weakref

@@ -1,7 +1,5 @@
 """A replica with `replica-read-only no`: its clients' keys expire, and their writes do not stop replication."""
 
-from __future__ import annotations
-
 import pytest
 
 from replication.world import Node, ServerNetwork

@@ -4,8 +4,6 @@ One Clock drives everything.  A connection keeps its bytes in order and loses no
 them.  All delays are drawn from a seed, so the same seed gives the same run.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import deque
 from collections.abc import Callable

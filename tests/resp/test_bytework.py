@@ -1,7 +1,5 @@
 """Byte functions in C, which is compiled here, give the same results as those in Python."""
 
-from __future__ import annotations
-
 from types import ModuleType
 from typing import Any
 

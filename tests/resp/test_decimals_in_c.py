@@ -1,7 +1,5 @@
 """Plain decimals that are parsed and added in C, which is compiled here, give the results of Python."""
 
-from __future__ import annotations
-
 from math import inf, nan, nextafter
 from random import Random
 from types import ModuleType

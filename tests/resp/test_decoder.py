@@ -1,7 +1,5 @@
 """Decoding requests: the result does not depend on how the bytes are split, and errors have the messages of Redis."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from random import Random

@@ -1,7 +1,5 @@
 """Key specifications find the keys of a request."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.resp.key_search import KeySpec

@@ -1,7 +1,5 @@
 """Splitting a line into words and quoting, compared with redis-server."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Regular expressions, compared with Python's own where the syntax is the same."""
 
-from __future__ import annotations
-
 import random
 import re
 

@@ -1,7 +1,5 @@
 """Parsing replies: at once, byte by byte and split at random."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """A server in memory and its clients; see tests/commands/conftest.py for what they can do."""
 
-from __future__ import annotations
-
 from types import ModuleType
 
 import pytest

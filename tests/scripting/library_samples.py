@@ -1,7 +1,5 @@
 """Seeded calls of cjson, cmsgpack, struct and bit, as scripts with their arguments."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterator
 from random import Random

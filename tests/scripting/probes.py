@@ -9,8 +9,6 @@ it.
 # Scripts are easier to read when they are not broken up.
 # ruff: noqa: E501
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -1,7 +1,5 @@
 """A script that runs for long: other clients get BUSY and can kill it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

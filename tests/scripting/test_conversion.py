@@ -1,7 +1,5 @@
 """Converting replies of commands to Lua values, which the tests read as JSON from cjson."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from types import ModuleType
 

@@ -1,7 +1,5 @@
 """FUNCTION and FCALL: a library is loaded completely or not at all."""
 
-from __future__ import annotations
-
 from miniredis.formats.crc64 import crc64
 from miniredis.scripting.functions import Libraries
 

@@ -1,7 +1,5 @@
 """cjson, cmsgpack, struct and bit with some known results; tests/oracle compares them with Redis's in depth."""
 
-from __future__ import annotations
-
 import pytest
 
 from commands.conftest import CommandClient

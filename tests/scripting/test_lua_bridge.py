@@ -1,7 +1,5 @@
 """Arguments and results of the C module for Lua; test_conversion.py and test_sandbox.py use it, too."""
 
-from __future__ import annotations
-
 import gc
 import weakref
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The libraries and the conversion of replies in C give the results of their twins; tests/oracle asks Redis too."""
 
-from __future__ import annotations
-
 from random import Random
 from types import ModuleType
 

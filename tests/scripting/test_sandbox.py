@@ -1,7 +1,5 @@
 """The sandbox contains every probe; the probes run in child processes, which must not crash."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

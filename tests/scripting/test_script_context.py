@@ -1,7 +1,5 @@
 """What the commands of a script take over from the client, and the time that they see."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.dispatch.gates import GATE_REPLICA

@@ -1,7 +1,5 @@
 """EVAL, EVALSHA and SCRIPT: what scripts may do, and how their effects are replicated."""
 
-from __future__ import annotations
-
 import hashlib
 
 import pytest

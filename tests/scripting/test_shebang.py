@@ -1,7 +1,5 @@
 """The shebang lines of scripts and libraries."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.resp.errors import ReplyError

@@ -1,7 +1,5 @@
 """Integers above 32 bits in Lua, whose own functions cut them on Windows."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Without lupa the server works, and whatever needs Lua names the package."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -7,8 +7,6 @@ and at most one vote of a sentinel in an epoch, also across its restarts.  This 
 decrease.
 """
 
-from __future__ import annotations
-
 import random
 
 from sentinel.world import DataServer, SentinelHost, SentinelNetwork, primary_address, small_world

@@ -1,7 +1,5 @@
 """Failovers in a simulated network, on a clock that the tests advance."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.resp.errors import ReplyError

@@ -1,7 +1,5 @@
 """Standing problems and CKQUORUM: sentinels and real engines over connections in memory."""
 
-from __future__ import annotations
-
 import errno
 import os
 from functools import partial

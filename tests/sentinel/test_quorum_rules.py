@@ -1,7 +1,5 @@
 """The rules of agreement, votes and fences at their boundaries.  `make mutants` checks these tests."""
 
-from __future__ import annotations
-
 from random import Random
 from types import SimpleNamespace as Stub
 

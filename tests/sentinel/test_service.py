@@ -1,7 +1,5 @@
 """The sentinel process: commands as bytes, links, ticks, scripts and the configuration file."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Callable

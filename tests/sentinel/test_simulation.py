@@ -1,7 +1,5 @@
 """Simulations with faults; tests/system runs more seeds."""
 
-from __future__ import annotations
-
 import pytest
 
 from budget import nightly_except

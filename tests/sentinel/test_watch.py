@@ -1,7 +1,5 @@
 """Links, INFO, hello messages and tilt mode: what a sentinel concludes from what it receives."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.resp.errors import ReplyError

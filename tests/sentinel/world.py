@@ -4,8 +4,6 @@ Everything happens on one `Clock`.  Servers implement as much of Redis as a sent
 A sentinel can crash and restart with the state that it had saved.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field

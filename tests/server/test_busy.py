@@ -1,7 +1,5 @@
 """Serving clients over real sockets while a script runs: the client of the script, and BUSY replies to others."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Every transport x every habit of clients x everything that makes requests wait: the same requests run as in Redis."""
 
-from __future__ import annotations
-
 import fcntl
 import socket
 import ssl
@@ -212,7 +210,7 @@ def exceeds_the_query_limit(scene: Scene) -> None:
     scene.expect_disconnection("max query buffer length")
 
 
-Habit = Callable[[Scene], None]
+type Habit = Callable[[Scene], None]
 HABITS: list[Habit] = [
     *(reads_after_sending, never_reads, half_closes, closes),
     *(quits_and_goes_on_sending, exceeds_the_output_limit, exceeds_the_query_limit),

@@ -1,7 +1,5 @@
 """The clock in C, which is compiled here, is that of Python."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Twisted's own tests of TCP ports and transports, run with the hub's endpoint instead of the reactor's listenTCP."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from typing import Any

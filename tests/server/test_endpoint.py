@@ -1,7 +1,5 @@
 """The hub's endpoint under a reactor: its string form, ordinary protocols, the fallback, and Redis sessions."""
 
-from __future__ import annotations
-
 import errno
 import os
 import select

@@ -1,7 +1,5 @@
 """A client with a long pipeline delays others by at most one turn; the tests count turns and measure no time."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 

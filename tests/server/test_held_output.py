@@ -1,7 +1,5 @@
 """Both kinds of connections hold output for min-sync-replicas, and go on afterwards."""
 
-from __future__ import annotations
-
 from twisted.internet.testing import StringTransport
 
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier

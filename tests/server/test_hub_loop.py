@@ -1,7 +1,5 @@
 """The hub over socket pairs; the tests run its turns one by one."""
 
-from __future__ import annotations
-
 import gc
 import socket
 import weakref

@@ -1,7 +1,5 @@
 """Connections to other servers use the configured TLS, source address and timeout."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The standing problems of ports and of a server's own certificates."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable, Iterator

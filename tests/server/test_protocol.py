@@ -1,7 +1,5 @@
 """Sessions over an ordinary transport, which is a string here: reading, writing, waiting and disconnecting."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

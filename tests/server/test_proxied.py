@@ -1,7 +1,5 @@
 """Behind the PROXY protocol a client has its own address, and the rights that belong to that address."""
 
-from __future__ import annotations
-
 import pytest
 from twisted.internet.address import IPv4Address, UNIXAddress
 from twisted.internet.endpoints import serverFromString

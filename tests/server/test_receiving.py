@@ -1,7 +1,5 @@
 """Receiving bytes into a buffer, with the C function and with its Python version."""
 
-from __future__ import annotations
-
 import os
 import socket
 from types import ModuleType

@@ -1,7 +1,5 @@
 """Twisted's own tests of reactors, run on the one that Windows gets; `make windows` runs them there."""
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The system calls of the hub, in C and in Python."""
 
-from __future__ import annotations
-
 import os
 import resource
 import select

@@ -1,7 +1,5 @@
 """TLS on the hub over real sockets: records, closing, unfinished handshakes, changed certificates."""
 
-from __future__ import annotations
-
 import select
 import shutil
 import socket
@@ -20,7 +18,7 @@ from server.tls_edge import MAX_TURNS, Client, Edge, make_files, trusting
 
 PING, PONG = b"PING\r\n", b"+PONG\r\n"
 
-Start = Callable[..., Edge]
+type Start = Callable[..., Edge]
 
 
 @pytest.fixture(scope="module")

@@ -1,7 +1,5 @@
 """Certificates in INFO: their serial numbers, their remaining time, and the clients refused because of theirs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """TLS links between servers: both sides need certificates, and the host name must match."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Callable, Iterator

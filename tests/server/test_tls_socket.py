@@ -1,7 +1,5 @@
 """A TLS socket between real connections, in C and in Python, over a kernel that accepts any part of the output."""
 
-from __future__ import annotations
-
 import select
 import socket
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Requests that wait, and their senders, in the cases that need a turn at an exact moment."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 

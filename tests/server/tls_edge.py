@@ -1,7 +1,5 @@
 """A server with TLS whose reactor the test runs step by step, and clients of it that never block."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Callable

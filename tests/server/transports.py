@@ -1,7 +1,5 @@
 """Every way to reach a server, each as a `Transport` whose connections behave like blocking sockets."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import sys

@@ -1,7 +1,5 @@
 """Debian's chromium, in its form without windows, on the admin console, driven by selenium."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from itertools import count

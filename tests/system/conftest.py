@@ -4,8 +4,6 @@
 No test imports the package from the checkout.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable, Iterator
@@ -31,7 +29,7 @@ STARTED_ANEW = (
     *("test_replication_weight.py", "test_soak.py", "test_steady_work.py"),
 )
 
-Start = Callable[..., ServerProcess]
+type Start = Callable[..., ServerProcess]
 
 
 def program(name: str) -> str:

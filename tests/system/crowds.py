@@ -1,7 +1,5 @@
 """What tests of load share: a server whose stalls and files are looked at, crowds of clients, and their percentiles."""
 
-from __future__ import annotations
-
 import os
 import resource
 import select

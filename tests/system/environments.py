@@ -4,8 +4,6 @@ They stand in build/clients and are kept for the next run, as long as the same v
 clients/, which `make pins` writes.
 """
 
-from __future__ import annotations
-
 import fcntl
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Network namespaces: each node has one of its own, joined by bridges; moving its cable makes a partition."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import subprocess

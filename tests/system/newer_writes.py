@@ -1,7 +1,5 @@
 """Random writes with the commands that came after Redis 7.0 and that Redis 8.8 has."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

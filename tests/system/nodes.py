@@ -1,7 +1,5 @@
 """A cluster of real processes for a test, made by redis-cli, ended with the test."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

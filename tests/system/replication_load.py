@@ -1,7 +1,5 @@
 """What tests of replication share: random commands of every type, servers of three kinds, a link that breaks."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable, Sequence

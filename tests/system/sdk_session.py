@@ -1,7 +1,5 @@
 """Talks to real servers with the client: `sdk_session.py SCENARIO URL [ARGUMENT ...]`; prints what came of it."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

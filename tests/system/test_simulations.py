@@ -4,8 +4,6 @@ CI has fixed seeds, so that it fails only by a change of the code.  Each night h
 repeats those of another night.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

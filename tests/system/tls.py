@@ -62,7 +62,7 @@ class TlsProcess(ServerProcess):
         return redis.Redis(port=self.port, **keywords(self.files) | words)
 
 
-Secure = Callable[..., TlsProcess]
+type Secure = Callable[..., TlsProcess]
 
 
 @pytest.fixture

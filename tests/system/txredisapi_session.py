@@ -1,7 +1,5 @@
 """Talks to the server on the given port with txredisapi: `txredisapi_session.py PORT`; prints `all well`."""
 
-from __future__ import annotations
-
 import sys
 from typing import Any
 

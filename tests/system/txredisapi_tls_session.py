@@ -1,7 +1,5 @@
 """Talks TLS with txredisapi: `txredisapi_tls_session.py PORT FOLDER`, with the certificates of the folder."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Any

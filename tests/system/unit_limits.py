@@ -6,8 +6,6 @@ Folders that the unit hides are still there.  systemd-analyze expands groups of 
 libseccomp makes the filters, so that both are needed.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

@@ -1,7 +1,5 @@
 """Servers for the tests of the test server: under the shared reactor, and in memory."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from unittest.mock import patch
@@ -10,7 +8,7 @@ import pytest
 
 from miniredis.testing import MiniRedis
 
-Start = Callable[..., MiniRedis]
+type Start = Callable[..., MiniRedis]
 
 
 @pytest.fixture(params=["thread", "memory"])

@@ -1,7 +1,5 @@
 """redis-py's handshake with a server in memory needs only the commands that such a server starts with."""
 
-from __future__ import annotations
-
 from miniredis.app.assembly import declared_commands
 from miniredis.testing.in_memory.plain_engine import build_plain_engine, data_commands
 from miniredis.testing.memory import MemoryServer

@@ -1,7 +1,5 @@
 """The test suites in examples/testing that use plain redis-py also pass on fakeredis."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

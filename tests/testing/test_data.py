@@ -1,7 +1,5 @@
 """Direct access to the data of a test server."""
 
-from __future__ import annotations
-
 import threading
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The last destructors of a program do not wait for threads, which Python has frozen by then."""
 
-from __future__ import annotations
-
 import pytest
 
 from embedded.processes import run_python

@@ -1,7 +1,5 @@
 """FakeRedis and related classes: the documented behaviour of fakeredis, with the classes of redis-py and valkey-py."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """FakeAsyncRedis, and servers in memory for asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from typing import Any

@@ -1,7 +1,5 @@
 """What suites for fakeredis do besides commands: patches, several event loops, options, attributes, its own name."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging

@@ -1,7 +1,5 @@
 """Waits and expiry in a FakeServer: a skipped wait must not change what a test sees."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

@@ -1,7 +1,5 @@
 """Faults that a test injects: connection errors, a full disk, a failover."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -17,7 +15,7 @@ from miniredis.testing import MiniRedis, StartFailed
 from miniredis.testing.memory import MemoryServer
 from miniredis.testing.server import configuration
 
-Start = Callable[..., MiniRedis]
+type Start = Callable[..., MiniRedis]
 
 
 def plain_client(server: MiniRedis, **options: Any) -> Any:

@@ -1,7 +1,5 @@
 """Test servers while destructors, signal handlers, forks and endless scripts get in their way."""
 
-from __future__ import annotations
-
 import gc
 import socket
 from collections.abc import Callable
@@ -18,7 +16,7 @@ from miniredis.scripting.runner import ScriptRunner
 from miniredis.testing import FakeRedis, FakeServer, MiniRedis
 from miniredis.testing.background import Background, background
 
-Start = Callable[..., MiniRedis]
+type Start = Callable[..., MiniRedis]
 
 
 class Lease:

@@ -1,7 +1,5 @@
 """The pytest plugin, in separate runs of pytest: alone, with pytest-xdist, with pytest-twisted."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -103,7 +101,7 @@ class WithTrial(TestCase):
         assert await client.get("key") is None
 """
 
-Run = Callable[..., str]
+type Run = Callable[..., str]
 
 
 @pytest.fixture

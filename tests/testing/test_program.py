@@ -1,7 +1,5 @@
 """`miniredis --test` and its CLOCK command."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

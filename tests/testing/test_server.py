@@ -1,7 +1,5 @@
 """The class MiniRedis: modes, starts, clients, recorded calls, random numbers."""
 
-from __future__ import annotations
-
 import os
 import sys
 import threading
@@ -21,7 +19,7 @@ from miniredis.testing.memory import MemoryServer
 from miniredis.testing.server import running_mode
 from work import counting_lines, executed_lines
 
-Start = Callable[..., MiniRedis]
+type Start = Callable[..., MiniRedis]
 
 
 def test_without_a_reactor_the_server_runs_in_a_thread():

@@ -1,7 +1,5 @@
 """A reused server in memory is indistinguishable from a new one."""
 
-from __future__ import annotations
-
 import gc
 import types
 from collections import deque

@@ -3,8 +3,6 @@
 Each test runs in a process of its own, with packages from an environment that nothing else uses.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -16,7 +14,7 @@ from machines.forked_python import forked_python
 
 from system.environments import python_environment
 
-Run = Callable[..., str]
+type Run = Callable[..., str]
 
 USE = """
 from miniredis.testing import FakeRedis, MiniRedis

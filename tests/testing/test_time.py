@@ -1,7 +1,5 @@
 """Tests control the time of a server."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -15,7 +13,7 @@ from miniredis.scripting.runner import ScriptRunner
 from miniredis.testing import MiniRedis
 from miniredis.testing.clock import ClockReactor, MovableClock
 
-Start = Callable[..., MiniRedis]
+type Start = Callable[..., MiniRedis]
 
 
 class ManualReactor(Clock):

@@ -1,7 +1,5 @@
 """A server in a thread, and a folder in which the programs run."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The files that people have: other quoting and headers, wrapped JSON, workbooks and Parquet."""
 
-from __future__ import annotations
-
 import datetime
 import gzip
 import io

@@ -1,7 +1,5 @@
 """Which keys import writes, and in which database."""
 
-from __future__ import annotations
-
 import json
 import random
 from types import SimpleNamespace

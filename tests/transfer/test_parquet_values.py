@@ -1,7 +1,5 @@
 """Other programs read from an exported Parquet file what was stored, and `import` reads what pandas has meant."""
 
-from __future__ import annotations
-
 import io
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """What an import says about its index, and about the next step."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.modules.search.index import definition

@@ -1,7 +1,5 @@
 """Export, then import without options, gives the same data, in each format."""
 
-from __future__ import annotations
-
 import json
 import os
 import struct

@@ -1,7 +1,5 @@
 """An import gets its types from a schema file, and an export brings its own."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

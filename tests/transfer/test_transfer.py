@@ -1,7 +1,5 @@
 """miniredis import and export, on a server in a thread."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

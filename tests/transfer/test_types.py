@@ -1,7 +1,5 @@
 """What import makes of a column: the user's option decides, then an existing index, then a guess."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """In every format and beside any other column, a typed cell keeps its value, and so does a text with two readings."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

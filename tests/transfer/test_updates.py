@@ -1,7 +1,5 @@
 """Importing a table again: --update keeps what the file does not have, and --replace says that it drops it."""
 
-from __future__ import annotations
-
 import pytest
 
 TABLE = "id,name,price\n1,Bottle,19.90\n2,Socks,12.50\n"

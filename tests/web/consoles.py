@@ -1,7 +1,5 @@
 """A console for a server in memory, and browsers for it: HTTP requests, and a WebSocket client made with wsproto."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

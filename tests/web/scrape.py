@@ -1,7 +1,5 @@
 """A browser in memory: sends bytes to the protocol of a site and parses the response."""
 
-from __future__ import annotations
-
 from twisted.internet.address import IPv4Address
 from twisted.internet.error import ConnectionDone
 from twisted.internet.task import Clock

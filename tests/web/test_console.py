@@ -1,7 +1,5 @@
 """Access to the console: host names, origins, logins, cookies, and files served with and without a login."""
 
-from __future__ import annotations
-
 import json
 from unittest.mock import Mock
 

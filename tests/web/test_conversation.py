@@ -1,7 +1,5 @@
 """The console's WebSocket: commands on several connections, events, samples, and reasons for closing it."""
 
-from __future__ import annotations
-
 import gc
 from typing import Any
 from unittest.mock import Mock

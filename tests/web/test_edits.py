@@ -1,7 +1,5 @@
 """An edit of the console runs only if the server still has what the page showed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Counting keys by folder: exact numbers in bounded memory."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

@@ -1,7 +1,5 @@
 """The figures in the console's charts."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

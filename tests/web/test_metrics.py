@@ -1,7 +1,5 @@
 """The metrics page: the names that common dashboards use, and the server's own figures."""
 
-from __future__ import annotations
-
 import re
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The console shows pickles, MessagePack and compressed values, runs nothing of them, and bounds its work."""
 
-from __future__ import annotations
-
 import base64
 import bz2
 import datetime

@@ -1,7 +1,5 @@
 """Converting replies to JSON, and JSON to arguments."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

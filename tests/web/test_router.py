@@ -1,7 +1,5 @@
 """The console in a cluster: it reaches all nodes that the cluster knows, and no others, as the logged-in user."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The console's surveys and removals of all keys of a pattern."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The documents that are similar to a given one, for every kind of vector field."""
 
-from __future__ import annotations
-
 import base64
 import json
 import struct

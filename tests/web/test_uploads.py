@@ -1,7 +1,5 @@
 """Files that a page uploads, and the import that the console runs on them."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from queue import SimpleQueue

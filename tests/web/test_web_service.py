@@ -1,7 +1,5 @@
 """The HTTP ports: which are opened, on which addresses, and what happens if that fails."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -43,7 +41,7 @@ class Reactor(MemoryReactorClock):
         return [(interface, port) for port, _, _, interface in self.tcpServers]
 
 
-Edge = Callable[..., tuple[WebService, Reactor, MemoryServer]]
+type Edge = Callable[..., tuple[WebService, Reactor, MemoryServer]]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """Files that move from one system to another: `exchange.py FOLDER` checks what `write` has left there."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

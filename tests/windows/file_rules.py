@@ -4,8 +4,6 @@ They are those of Microsoft's pages on CreateFile, MoveFileEx, DeleteFile and Fl
 POSIX semantics.  A descriptor from `os.open` counts as one of `operating_system.open_file`, which shares deletion.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os
@@ -17,7 +15,7 @@ import pytest
 from miniredis import operating_system
 from miniredis.operating_system import unpatched
 
-Identity = tuple[int, int]
+type Identity = tuple[int, int]
 
 
 def _identity(file: int | str) -> Identity | None:

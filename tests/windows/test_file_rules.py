@@ -1,7 +1,5 @@
 """Whole servers keep the rules of Windows for open files, and need neither fork nor the hub."""
 
-from __future__ import annotations
-
 import os
 import socket
 import time

@@ -20,8 +20,6 @@ Wine allows more with open files than Windows does, so tests/windows/test_file_r
 Microsoft's rules.  mypy checks the source for Windows.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

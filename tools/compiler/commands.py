@@ -10,8 +10,6 @@ The build is in `tools/compiler`:
     commands.py        the commands for setuptools, and the fallback to plain Python
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

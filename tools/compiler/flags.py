@@ -3,8 +3,6 @@
 On Windows the compiler is GCC of MinGW-w64, because the code in `native` uses vector types that Microsoft's lacks.
 """
 
-from __future__ import annotations
-
 #: By `sys.platform`.
 _OF_SYSTEM = {
     # Let functions call each other directly, and not through a table that other libraries could change.

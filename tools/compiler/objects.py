@@ -1,7 +1,5 @@
 """Compiles C files to object files, and reuses those of an earlier build whose code and options were the same."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import sys

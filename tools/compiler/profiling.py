@@ -4,8 +4,6 @@ It runs the source as a server under the loads of loads.txt, and counts calls.  
 installed, compiled package: its modules in C are used, so that their twins in Python do not count as hot.
 """
 
-from __future__ import annotations
-
 import cProfile
 import os
 import shlex

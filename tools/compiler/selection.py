@@ -3,8 +3,6 @@
 `make profile` (profiling.py) writes hot_functions.txt, and names the modules for which the lists below look wrong.
 """
 
-from __future__ import annotations
-
 from fnmatch import fnmatch
 from pathlib import Path
 

@@ -4,8 +4,6 @@ It writes the translation units (units.py) to FOLDER, and their list to FOLDER/u
 own, so that the C compiler can work meanwhile, and because mypyc ends the process if it finds an error.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import os

@@ -22,8 +22,6 @@ Three defects of mypyc are corrected:
 - It leaks each integer of 63 bits or more that it formats.  shortcuts.h replaces those two functions.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping

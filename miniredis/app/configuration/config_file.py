@@ -1,7 +1,5 @@
 """The configuration file of a running server: rewrites it, and lists the passwords of other files that do not count."""
 
-from __future__ import annotations
-
 import os
 from functools import cached_property, partial
 from typing import Final

@@ -1,7 +1,5 @@
 """The answers of the configuration to the periodic check (app/checklist.py): would a restart keep what matters?"""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -9,8 +9,6 @@ The table of directives says where a password can stand.  Each place has a twin 
 The files are read at the start.  Whatever stores the configuration writes the paths, never these passwords.
 """
 
-from __future__ import annotations
-
 import hmac
 import os
 import stat

@@ -1,7 +1,5 @@
 """Applies the settings that a folder of `miniredis.open` remembers to a server that is started in it."""
 
-from __future__ import annotations
-
 import os
 from typing import Final
 

@@ -3,8 +3,6 @@
 If the start fails, the cause is written to standard error.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys

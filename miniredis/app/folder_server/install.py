@@ -1,7 +1,5 @@
 """Notices that the server's copy of miniredis was removed: it imports much of its code only at the first use."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable

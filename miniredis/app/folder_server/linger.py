@@ -4,8 +4,6 @@ The server holds the users' lock as if it were one more user.  So a process that
 the server's end, and one that opens it does not take the kept keywords for those of a killed server.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import suppress

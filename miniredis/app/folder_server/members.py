@@ -4,8 +4,6 @@ Each connection has a thread, so that a process without keywords gets in while a
 want to send SCRIPT KILL.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import threading

@@ -9,8 +9,6 @@ Nothing is renamed, so the names in settings.json lead to all data at every mome
 5. The names that settings.json does not have are removed.  After a kill or a failed start, the next start does this.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import Final

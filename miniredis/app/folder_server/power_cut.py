@@ -11,8 +11,6 @@ The note is overwritten in place and not synced again, so after a power cut it m
 missing or damaged, nothing is cut.  Zeros at the very end need no note: `persistence/loading.py` removes them.
 """
 
-from __future__ import annotations
-
 import os
 from binascii import crc32
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The process of an embedded server: it listens privately, reports its start, and stops after its last user."""
 
-from __future__ import annotations
-
 import os
 import socket
 from contextlib import suppress

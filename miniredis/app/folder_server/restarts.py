@@ -5,8 +5,6 @@ server holds the lock in its place, so that it does not stop as after the last c
 save.  `embedded/channel.py` has the messages.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from contextlib import suppress

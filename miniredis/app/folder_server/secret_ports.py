@@ -4,8 +4,6 @@ Every user of the machine can connect to them.  So each has a secret, which a cl
 of a user, so neither CONFIG SET nor ACL can remove it; see `AccessControl.port_secrets`.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from typing import Any

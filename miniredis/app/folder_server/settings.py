@@ -6,8 +6,6 @@ refused if a process that is still there gave another value, since that process 
 effect only while a process that has named it is there.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Notices a last close that `snapshot=False` would have made faster."""
 
-from __future__ import annotations
-
 import os
 from typing import Final
 

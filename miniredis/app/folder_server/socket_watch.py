@@ -1,7 +1,5 @@
 """Listens inside the folder when the sockets outside cannot be reached; `embedded/sockets.py` tells why."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from contextlib import suppress

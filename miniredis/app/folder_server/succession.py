@@ -4,8 +4,6 @@ This comes before the slow imports.  So a client that connects while the server 
 refused: it waits in the socket's backlog.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import time

@@ -10,8 +10,6 @@ names: then the variables are read from the initial environment of the process. 
 and `unixsocket`.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Mapping, Sequence

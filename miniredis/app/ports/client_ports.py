@@ -1,7 +1,5 @@
 """The ports for clients: TCP and TLS on each address of `bind`, and the Unix socket.  They follow CONFIG SET."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

@@ -5,8 +5,6 @@ endpoint that has to wait for another service may listen later; if it fails then
 failure at the start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

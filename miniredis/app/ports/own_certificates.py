@@ -4,8 +4,6 @@ Other servers check the host name as their own directives say.  This server take
 group usually shares them.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Final
 

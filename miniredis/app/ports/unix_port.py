@@ -1,7 +1,5 @@
 """Opens the port of `unixsocket` with its final permissions; replaces an old socket, but no other file."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

@@ -8,8 +8,6 @@ different moments, so a key whose slot moves meanwhile could be in none of them,
 only if the primaries report the same slots and epochs before and after, and each snapshot has only keys of its slots.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

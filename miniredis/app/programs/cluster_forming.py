@@ -1,7 +1,5 @@
 """Creates a cluster from running nodes, as `redis-cli --cluster create` does."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -17,7 +15,7 @@ MAX_ATTEMPTS: Final = 300
 #: From this number of nodes on, half of them are replicas.
 WITH_REPLICAS: Final = 6
 
-Wait = Callable[[float], Any]
+type Wait = Callable[[float], Any]
 
 
 class FormingFailed(Exception):

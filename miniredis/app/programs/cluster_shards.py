@@ -3,8 +3,6 @@
 The given node only says where the primaries are.  Each primary is asked for its own slots, since gossip may be late.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -19,7 +17,7 @@ from miniredis.keyspace.slots import SLOTS, key_slot
 from miniredis.remote.blocking import BlockingClient
 from miniredis.resp.errors import ReplyError
 
-Connect = Callable[[ServerPlace], AbstractContextManager[BlockingClient]]
+type Connect = Callable[[ServerPlace], AbstractContextManager[BlockingClient]]
 
 REPEAT: Final = "Repeat the backup when redis-cli --cluster check finds no fault"
 

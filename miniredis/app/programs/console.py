@@ -4,8 +4,6 @@ The console runs in the folder's server, since it shows the figures of that proc
 asks the server for a console, and asks each later server again.  The console ends with this program's connection.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

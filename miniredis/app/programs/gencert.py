@@ -5,8 +5,6 @@ both uses: nodes that connect to each other need it.  redis.dh is created on req
 program can be called again to add missing ones.  It fails if a kept certificate is not what the options ask for.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import os
@@ -33,7 +31,7 @@ CLIENT: Final = ExtendedKeyUsageOID.CLIENT_AUTH
 #: Diffie-Hellman groups of RFC 7919: the size of the prime in bits -> the X of its formula.
 DH_GROUPS: Final = {2048: 560316, 3072: 2625351, 4096: 5736041, 6144: 15705020, 8192: 10965728}
 
-Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
+type Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 
 
 @dataclass(frozen=True)
@@ -135,7 +133,7 @@ def load_authority(folder: Path) -> Authority | None:
         key = serialization.load_pem_private_key((folder / "ca.key").read_bytes(), None)
     except FileNotFoundError:
         return None
-    if not isinstance(key, Key):
+    if not isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
         raise ValueError("ca.key has an unsupported type of key")
     return Authority(certificate, key)
 

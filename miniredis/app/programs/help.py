@@ -1,7 +1,5 @@
 """The texts that the console scripts print for --help and --version, and hints for configuration errors."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

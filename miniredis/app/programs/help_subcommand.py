@@ -1,7 +1,5 @@
 """`miniredis help [topic]`: the same as --help of the program, or of one of its subcommands."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ cluster, the first nodes run in the folders of its shards instead.  Nodes that s
 get a temporary folder, which is deleted at the end.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

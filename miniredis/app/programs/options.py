@@ -1,7 +1,5 @@
 """Command-line arguments and configuration files, for all entry points."""
 
-from __future__ import annotations
-
 import glob
 import os
 import sys

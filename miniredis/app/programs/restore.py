@@ -1,7 +1,5 @@
 """`miniredis restore` (persistence/history/restore.py), with what needs the restored data: its expiries."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -3,8 +3,6 @@
 A module is imported only when its subcommand runs.  The function gets the words after the name, and handles --help.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ objects that were made while the data grew can therefore keep all its memory: th
 entries of the slow log, and the counters of latencies.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable, Iterable, Iterator
 from itertools import compress

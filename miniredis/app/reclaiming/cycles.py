@@ -8,8 +8,6 @@ collection whenever the process exceeds `used_memory` by a quarter and 8 MB, and
 blocks all clients, for 0.2 to 0.4 seconds per million objects.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable
 from typing import Final

@@ -19,8 +19,6 @@ a part of what was gained.  All this runs in slices between commands.
   entries, and count it.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -69,8 +67,8 @@ UNLIMITED_WASTE: Final = (32 << 20, 25)
 URGENT_WASTE: Final = (8 << 20, 15)
 
 #: A step may ask for some seconds before the next.
-Steps = Iterator[float | None]
-NewWalker = Callable[[dict[type, object], int], Any]
+type Steps = Iterator[float | None]
+type NewWalker = Callable[[dict[type, object], int], Any]
 
 
 def prepare_walkers() -> NewWalker | None:

@@ -4,8 +4,6 @@ A walk enters and moves an object only if one step meets all references to it.  
 object, or a tuple of (container, index): items that one step must read together, because they share objects.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterator
 from types import GetSetDescriptorType, MemberDescriptorType

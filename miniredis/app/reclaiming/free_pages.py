@@ -10,8 +10,6 @@ server first takes the free blocks for itself, a few between two commands, and r
 lets glibc return the small rest, unless the heap has too many holes for that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import chain
 from typing import Final

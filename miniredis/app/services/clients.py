@@ -1,7 +1,5 @@
 """The services that end last, when the data is saved: the connections of clients, and their subscriptions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from twisted.application.service import Service

@@ -1,7 +1,5 @@
 """A MultiService whose children stop one after the other; Twisted's own stops them all at once."""
 
-from __future__ import annotations
-
 from twisted.application.service import MultiService, Service
 from twisted.internet.defer import Deferred
 

@@ -1,7 +1,5 @@
 """The service of the periodic work and the background jobs."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """The text of `help COMMAND`, from the reply to COMMAND DOCS."""
 
-from __future__ import annotations
-
 from miniredis.resp.replies import MapReply, SetReply, Status
 
 

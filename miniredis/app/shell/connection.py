@@ -1,7 +1,5 @@
 """The shell's connection: it sends one command at a time, and knows the state that its commands have left."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """Line editing at the prompt, where Python has readline: history, and completion of command names."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from importlib import import_module

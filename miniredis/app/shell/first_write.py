@@ -5,8 +5,6 @@ command runs again on the folder, the earlier ones do, unseen: they have changed
 transaction, loaded a script or chosen a user.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """The arguments of `miniredis shell`, and its three ways to get commands: as arguments, from a pipe, at a prompt."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

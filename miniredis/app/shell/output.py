@@ -1,7 +1,5 @@
 """Formats replies as redis-cli does: with types and quotes for a terminal, or raw for another program."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final
 

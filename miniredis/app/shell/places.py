@@ -1,7 +1,5 @@
 """Where the shell connects to: the server of a folder, or a server with a URL."""
 
-from __future__ import annotations
-
 import os
 import socket
 from abc import ABC, abstractmethod

@@ -8,8 +8,6 @@ The frames of a peer show what it supports (`Dialect`).  Extension 4 is an addre
 it is neither written nor read before it is known which of the two the peer is.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import lru_cache

@@ -4,8 +4,6 @@ The length of a frame is checked before its content: a frame that is too long, m
 link and changes nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from secrets import token_bytes
 from typing import Any, Final

@@ -5,8 +5,6 @@ special characters are base64 after `=`.  Every word is validated before the lin
 than MAX_LINE: gossip is left out if necessary, and published messages are split.
 """
 
-from __future__ import annotations
-
 import re
 from binascii import Error as Base64Error
 from binascii import a2b_base64, b2a_base64

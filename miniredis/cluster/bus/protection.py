@@ -10,8 +10,6 @@ does `tls-cluster`, which always verifies certificates in both directions.  With
 A start or a command that would break rule 2, or cut the node off from a known peer by rule 1, is refused.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Mapping
 from typing import Final

@@ -6,8 +6,6 @@ The key differs for each link and each direction, so that a recorded frame is in
 direction; the number must be the next one, so that no frame can be omitted, repeated or reordered.
 """
 
-from __future__ import annotations
-
 import hmac
 from hashlib import sha256
 from typing import Final

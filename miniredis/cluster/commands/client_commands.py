@@ -1,7 +1,5 @@
 """Commands for clients of a cluster: ASKING, READONLY, READWRITE and CLUSTERSCAN."""
 
-from __future__ import annotations
-
 from miniredis.cluster.commands.arguments import cluster_of
 from miniredis.cluster.commands.scanning import ClusterCursor, scan_slots
 from miniredis.commands.context import Context

@@ -1,7 +1,5 @@
 """CLUSTER subcommands that change the members of the cluster and their roles."""
 
-from __future__ import annotations
-
 import ipaddress
 from typing import Final
 

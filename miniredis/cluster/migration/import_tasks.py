@@ -8,8 +8,6 @@ The source then starts an ordinary migration (slot_migration.py).  A failed task
 cancelled, or another import is requested.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum
 from typing import Final

@@ -3,8 +3,6 @@
 Unused connections are kept for some seconds.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any, Final
 
@@ -28,7 +26,7 @@ MAX_OF_USER: Final = 16
 SEND_BYTES: Final = 4 << 20
 
 #: The key of a reusable connection: the server, and the user if the connection is logged in.
-Address = tuple[bytes | int, ...]
+type Address = tuple[bytes | int, ...]
 
 
 class TargetProtocol(ClientProtocol[Request], OutgoingProtocol, Target):

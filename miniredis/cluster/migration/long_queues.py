@@ -4,8 +4,6 @@ Its items go to a *staging* key on the target, which is renamed when it is compl
 value.  The staging key expires, so a transfer that breaks off leaves nothing behind.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import Final
@@ -32,7 +30,7 @@ REQUEST_COMMANDS: Final = 256
 STAGING_MS: Final = b"60000"
 BUSY: Final = b"BUSYKEY Target key name already exists."
 
-Ask = Callable[[list[list[bytes]]], Awaitable[list[object]]]
+type Ask = Callable[[list[list[bytes]]], Awaitable[list[object]]]
 
 
 def is_long_queue(value: object) -> bool:

@@ -5,8 +5,6 @@ write is lost.  The local copies are deleted only after the other server has con
 have a different format for some servers: then the other server is first asked for its version.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 
 from twisted.internet.defer import Deferred
@@ -36,7 +34,7 @@ from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError, error, internal_error, syntax_error
 from miniredis.resp.replies import OK, Status
 
-Replies = list[object]
+type Replies = list[object]
 
 group = CommandGroup("generic")
 

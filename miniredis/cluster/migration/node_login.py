@@ -5,8 +5,6 @@ write them.  So the caller also names itself with a token.  The other node asks 
 that the bus has for it, whether the token is its own, and then gives the connection the rights of a node.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Callable
 from typing import Final

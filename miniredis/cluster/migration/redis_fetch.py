@@ -4,8 +4,6 @@ One connection sends every key once, the other the changes, which are queued her
 then pauses writes and reports the end of the changes (STREAM-EOF); from that moment this node owns the slots.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Final

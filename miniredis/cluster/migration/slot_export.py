@@ -1,7 +1,5 @@
 """The source's side of a slot migration."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

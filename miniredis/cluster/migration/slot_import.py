@@ -1,7 +1,5 @@
 """The target's side of a slot migration."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from twisted.internet.defer import Deferred

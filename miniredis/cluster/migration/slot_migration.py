@@ -8,8 +8,6 @@ The source serves the slots until the end.  It sends a snapshot of each slot and
 the source keeps the slots, and the target deletes the received keys.  ownership/ownership.py explains the handover.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

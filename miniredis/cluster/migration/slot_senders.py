@@ -11,8 +11,6 @@ they are ready:
 Then the other node takes over the slots, and announces it on the bus.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.cluster.migration.migration import SYNCSLOTS, MigrationState

@@ -1,7 +1,5 @@
 """The RDB version that another server can load, for MIGRATE: from its INFO, or from HELLO if INFO is not permitted."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.rdb_versions import (

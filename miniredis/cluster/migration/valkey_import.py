@@ -4,8 +4,6 @@ The source sends ACK first, which a miniredis never does; from then on the conne
 snapshot this node requests the pause of writes, and then the slots.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.cluster.migration.migration import SYNCSLOTS, MigrationState

@@ -10,8 +10,6 @@ In Redis it becomes a replica by itself.  But a restored backup looks the same, 
 the dead primary.  Its offset has also grown while it was a primary, so an election could prefer it to a better replica.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.cluster.host import RECORD_NOTE

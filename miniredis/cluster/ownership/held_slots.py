@@ -1,7 +1,5 @@
 """Postpones commands on slots whose owner is not decided yet; after a time limit they fail with TRYAGAIN."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.declaration import READONLY, WRITE, Command

@@ -3,8 +3,6 @@
 The question is an option of REPLCONF: the user of replication may send that, and other servers refuse it harmlessly.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """An operator's changes of the slot record: ADDSLOTS, DELSLOTS and SETSLOT.  Each may raise an error reply."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from miniredis.cluster.host import DROP_SLICE

@@ -4,8 +4,6 @@ A node that sees such slots takes a *census*: it asks all nodes which slots they
 Slots that an operator has removed by DELSLOTS or FORGET are no orphans.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import astuple, dataclass
 from functools import partial

@@ -40,8 +40,6 @@ we withdraw an offer when they answer and still claim nothing a second later.  T
 epoch, and we believe theirs.  If one of them becomes our shard's primary, the record is lost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Final

@@ -3,8 +3,6 @@
 A set of slots is an integer with a bit for each slot, since the record is compared with the bus's view at every tick.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Where clients reach a node."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 

@@ -3,8 +3,6 @@
 It runs and has no slots, so no node votes for a successor.  Its replicas have the newest data, and one takes over.
 """
 
-from __future__ import annotations
-
 from miniredis.cluster.protocol.view import ClusterView
 
 #: The primary must still call itself a replica after this time, since a single frame may be an old one.

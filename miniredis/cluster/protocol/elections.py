@@ -19,8 +19,6 @@ higher epoch: that may be a Redis or a Valkey, which tell no position.  With a v
 anyway, an outdated one after its siblings; but not one that has only its files, if these lack a known write.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum, StrEnum, auto
 

@@ -4,8 +4,6 @@ Rules: `now_ms` never decreases; `save` returns only when the text is as durable
 node before it returns.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
 

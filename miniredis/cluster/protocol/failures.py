@@ -10,8 +10,6 @@ PFAIL is the opinion of one node, sent in gossip.  FAIL is the opinion of the ma
 node that detects it informs all others, and it remains until the node answers again.
 """
 
-from __future__ import annotations
-
 from miniredis.cluster.protocol.node import FAIL, MYSELF, PFAIL, ClusterNode
 from miniredis.cluster.protocol.view import ClusterView
 

@@ -1,7 +1,5 @@
 """Heartbeats of the cluster bus: keeps a link to every node, pings it, and applies what pings and pongs announce."""
 
-from __future__ import annotations
-
 from itertools import groupby
 
 from miniredis.cluster.protocol.environment import Environment

@@ -7,8 +7,6 @@ Both cancel it after a timeout.  A primary without a backlog does not count its 
 contain the pause only once a replica has asked for its data.
 """
 
-from __future__ import annotations
-
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.view import ClusterView
 

@@ -8,8 +8,6 @@
 Frames of an unknown node are answered, so that it can learn our name, and otherwise ignored, unless they are a MEET.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.cluster.protocol.failures import FailureDetector

@@ -3,8 +3,6 @@
 Ages are relative (milliseconds ago), since clocks differ.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from typing import Final
@@ -178,4 +176,4 @@ class Position:
         return replace(self, last_write=replace(last, start=start)) if start <= last.offset else self
 
 
-Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover | Position
+type Message = Ping | Fail | Publish | VoteRequest | Vote | Update | StartFailover | Position

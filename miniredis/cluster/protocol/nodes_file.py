@@ -1,7 +1,5 @@
 """nodes.conf: a line for each node as in CLUSTER NODES, then the epochs; the format of Redis."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final

@@ -4,8 +4,6 @@ Only `receive` and `tick` drive it; each ends in `settle`, which saves the state
 The rules are those of Redis Cluster; their state machines are in modules of their own.
 """
 
-from __future__ import annotations
-
 from miniredis.cluster.protocol.desertion import Desertion
 from miniredis.cluster.protocol.elections import Action, Election, Obstacle, Voter
 from miniredis.cluster.protocol.environment import Environment

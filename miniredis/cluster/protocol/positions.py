@@ -8,8 +8,6 @@
   has got from that primary itself may be old.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from miniredis.cluster.protocol.elections import Election

@@ -1,14 +1,12 @@
 """Sets of slots as ranges: ((0, 5460), (10923, 10923)), ascending and apart; and as text."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
 from miniredis.keyspace.slots import SLOTS
 
-Ranges = tuple[tuple[int, int], ...]
+type Ranges = tuple[tuple[int, int], ...]
 
 
 def ranges_of(slots: Iterable[int]) -> Ranges:

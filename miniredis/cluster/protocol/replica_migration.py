@@ -1,7 +1,5 @@
 """Replica migration: a primary without a working replica gets one from a primary that has several."""
 
-from __future__ import annotations
-
 from miniredis.cluster.protocol.node import MIGRATE_TO, ClusterNode
 from miniredis.cluster.protocol.view import ClusterView
 

@@ -1,7 +1,5 @@
 """Builds the messages of one cluster node and sends them to one node, to its shard or to all."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

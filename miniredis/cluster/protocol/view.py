@@ -4,8 +4,6 @@ The operations here keep the data consistent; other modules (membership, failure
 them.  `is_dirty` and `must_sync` tell `settle` what to save.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import accumulate, groupby, pairwise

@@ -4,8 +4,6 @@ The first has the requests and their quick replies, the second the slow replies 
 while the others are quiet: a query may wait for long on a busy node, but not on one that is frozen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -32,7 +30,7 @@ WATCH_S: Final = 0.25
 UNKNOWN_FOR_MS: Final = 10_000
 
 #: Host, port and the commands that log in.
-Access = tuple[bytes, int, list[list[bytes]]]
+type Access = tuple[bytes, int, list[list[bytes]]]
 
 
 class TimedOut(NotSent):

@@ -11,8 +11,6 @@ on a second link, waits for the next such reply and returns `[ticket, reply]`.
 `REPLCONF has-keys slots` asks a node whether it has a key in slots that have no owner; it replies `yes` or `no`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from functools import lru_cache

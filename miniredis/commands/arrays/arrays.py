@@ -3,8 +3,6 @@
 ARGREP and AROP, which search elements and compute with them, are in array_search.py.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_int

@@ -3,8 +3,6 @@
 HGETEX and HSETEX read or write fields and set their expiry; HGETDEL reads and deletes them.
 """
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from miniredis.commands.context import Context

@@ -3,8 +3,6 @@
 The names are stored with the connection, so each hash is replayed as an HSET with names and values.
 """
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.hashes.hash_lookup import fields_changed

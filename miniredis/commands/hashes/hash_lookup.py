@@ -1,7 +1,5 @@
 """Hash lookup for commands: checks the type, applies the expiry of fields, and completes changes."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.effects import NOTIFY_HASH

@@ -1,7 +1,5 @@
 """Commands for hashes.  Those about the expiry of fields are in hash_expiry.py."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from miniredis.commands.arguments import INT64_MAX, INT64_MIN, parse_int

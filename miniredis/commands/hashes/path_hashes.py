@@ -5,8 +5,6 @@ are replayed as changes of the flat hash (datatypes/path_hashes.py): RESTORE for
 `rdb-format valkey-9.2` they are replayed as they are.
 """
 
-from __future__ import annotations
-
 import re
 from itertools import islice
 from typing import Final
@@ -27,7 +25,7 @@ from miniredis.resp.replies import OK, MapReply
 group = CommandGroup("pathhash")
 
 #: A path and a field.
-Place = tuple[bytes, bytes]
+type Place = tuple[bytes, bytes]
 SINCE: Final = "9.2.0"
 PAIRS: Final = "<FIELDS numfields field value [field value ...]>"
 FIELDS: Final = "<FIELDS numfields field [field ...]>"

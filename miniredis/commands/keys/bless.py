@@ -1,7 +1,5 @@
 """BLESS: protects keys from eviction under any policy."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_int

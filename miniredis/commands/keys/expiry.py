@@ -3,8 +3,6 @@
 Every expiry is replayed as an absolute time in milliseconds, or as DEL if it had passed already.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

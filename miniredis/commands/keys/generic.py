@@ -1,7 +1,5 @@
 """Commands for keys of any type: delete, test, rename, move and copy.  Expiry is in expiry.py, SCAN in scan.py."""
 
-from __future__ import annotations
-
 from miniredis.commands.arguments import ends_with_option, parse_int32
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup

@@ -1,7 +1,5 @@
 """OBJECT: how a value is encoded, and when or how often its key was used."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

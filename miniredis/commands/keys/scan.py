@@ -1,7 +1,5 @@
 """Commands that go through the names of keys: SCAN, RM, KEYS, RANDOMKEY."""
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from miniredis.commands.context import Context

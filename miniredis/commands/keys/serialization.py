@@ -1,7 +1,5 @@
 """DUMP and RESTORE: values in the format of RDB files."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.footprint import Footprint, never, uncut

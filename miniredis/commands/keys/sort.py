@@ -1,7 +1,5 @@
 """SORT: sorts the elements of a list, set or sorted set, and can look up keys for each element."""
 
-from __future__ import annotations
-
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup

@@ -3,8 +3,6 @@
 Each first tries what its non-blocking counterpart does, and is always replayed as that counterpart.
 """
 
-from __future__ import annotations
-
 from miniredis.commands.arguments import parse_timeout
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import CommandGroup

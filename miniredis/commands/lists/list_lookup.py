@@ -1,7 +1,5 @@
 """List lookup for commands: checks the type."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

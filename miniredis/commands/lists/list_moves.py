@@ -1,7 +1,5 @@
 """LMOVEM and BLMOVEM: move several elements from one list to another; BLMOVEM waits until there are enough."""
 
-from __future__ import annotations
-
 from miniredis.commands.arguments import parse_count, parse_timeout
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import CommandGroup

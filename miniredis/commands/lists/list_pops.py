@@ -1,7 +1,5 @@
 """Non-blocking list commands that pop elements or move one to another list.  Blocking ones are in list_blocking.py."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

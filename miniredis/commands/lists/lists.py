@@ -1,7 +1,5 @@
 """Commands that push, read and edit list elements.  Pops are in list_pops.py, blocking commands in list_blocking.py."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import INT64_MAX, parse_int

@@ -1,7 +1,5 @@
 """Commands that combine sets: intersections, unions and differences."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from miniredis.commands.arguments import parse_limit

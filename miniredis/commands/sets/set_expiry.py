@@ -1,7 +1,5 @@
 """Commands for the expiry of set members: SADDEX, and those whose code is in item_expiry.py."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

@@ -1,7 +1,5 @@
 """Set lookup for commands: checks the type, applies the expiry of members, and completes changes."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.datatypes.sets import SetValue
 from miniredis.keyspace.field_expiry import settle_fields

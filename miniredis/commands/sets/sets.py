@@ -1,7 +1,5 @@
 """Commands for single sets.  Those that combine several sets are in set_algebra.py."""
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from miniredis.commands.arguments import INT64_MAX, INT64_MIN, ends_with_option, parse_int

@@ -1,7 +1,5 @@
 """Commands for positions in sorted sets: add them, read them, measure distances.  Searches are in geo_search.py."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_float

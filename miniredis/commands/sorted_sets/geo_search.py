@@ -1,7 +1,5 @@
 """Search for members within a circle, a box or a polygon: GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS family."""
 
-from __future__ import annotations
-
 import math
 from operator import itemgetter
 from typing import Final

@@ -4,8 +4,6 @@ Inputs are processed from the smallest to the largest, as in Redis: the order of
 sum.  A sum or product that is not a number counts as 0.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from itertools import chain
 from typing import Final, cast
@@ -116,7 +114,7 @@ def aggregated(old: float, new: float, aggregate: Aggregate) -> float:
 
 
 #: Members, and the score of each.
-Scored = tuple[list[bytes], list[float]]
+type Scored = tuple[list[bytes], list[float]]
 
 
 def by_size(inputs: list[Input]) -> list[Input]:

@@ -1,7 +1,5 @@
 """Commands for the expiry of a sorted set's members, with the syntax of Garnet; their code is in item_expiry.py."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

@@ -3,8 +3,6 @@
 A move is replayed as ZREM and ZADD, which older replicas and logs support, too.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_timeout

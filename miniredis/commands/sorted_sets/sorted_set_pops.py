@@ -3,8 +3,6 @@
 Blocking ones wait until a key has a sorted set.  All are replayed as ZPOPMIN or ZPOPMAX of the key that was popped.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_multiple_pop, parse_timeout

@@ -4,8 +4,6 @@ Each kind of range is converted to a range of ranks, which the rest of the code 
 sorted sets whose scores are all equal; for others the result is unspecified, as in Redis.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

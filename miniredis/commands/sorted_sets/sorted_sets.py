@@ -4,8 +4,6 @@ Ranges are in sorted_set_ranges.py, unions and other combinations in sorted_set_
 Scores are doubles and never NaN: a command that would store NaN fails.
 """
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr

@@ -1,7 +1,5 @@
 """Common parts of the stream commands: parsers for IDs, intervals and trimming, group lookup, entries as replies."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

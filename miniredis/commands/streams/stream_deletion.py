@@ -1,7 +1,5 @@
 """XDELEX and XACKDEL: delete stream entries, with options for entries that consumer groups still reference."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

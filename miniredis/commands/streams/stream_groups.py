@@ -1,7 +1,5 @@
 """Commands for consumer groups: XGROUP, and reading, acknowledging, claiming and releasing of pending entries."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final
 

@@ -1,7 +1,5 @@
 """XINFO: information about a stream, its groups and their consumers."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_int

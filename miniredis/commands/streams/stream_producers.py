@@ -1,7 +1,5 @@
 """XCFGSET and XIDMPRECORD, for messages that producers may send more than once (XADD with IDMP)."""
 
-from __future__ import annotations
-
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup

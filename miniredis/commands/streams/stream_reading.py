@@ -6,8 +6,6 @@ when one of its keys changes.  Deliveries to a consumer are replayed as XCLAIM, 
 position of the group.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final, cast
 

@@ -1,7 +1,5 @@
 """Stream commands that add, read, delete and trim entries."""
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr

@@ -1,7 +1,5 @@
 """BITFIELD: read, set and increment integers of any width at any bit of a string."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import Final
 

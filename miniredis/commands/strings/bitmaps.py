@@ -1,7 +1,5 @@
 """Commands for the bits of strings: SETBIT, GETBIT, BITCOUNT, BITPOS, BITOP.  BITFIELD is in bitfields.py."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_int

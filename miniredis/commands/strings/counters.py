@@ -3,8 +3,6 @@
 INCREX also keeps the number within bounds and sets its expiry, as rate limits and quotas need it.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import INT64_MAX, INT64_MIN, parse_int

@@ -1,7 +1,5 @@
 """HyperLogLog commands: count distinct elements with a string of at most 12 kB."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

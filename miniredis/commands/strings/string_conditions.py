@@ -3,8 +3,6 @@
 A digest is the XXH3 hash of the string; a client can compute it instead of sending the string.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

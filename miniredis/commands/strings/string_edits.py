@@ -1,7 +1,5 @@
 """Commands for parts of strings, and the longest common subsequence."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.arguments import parse_int

@@ -3,8 +3,6 @@
 `SET key value` and `GET key` have a fast path; options are parsed by `SetOptions`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

@@ -1,7 +1,5 @@
 """The state of a log as the snapshots of formats up to 3 have it; see persistence/log_state.py."""
 
-from __future__ import annotations
-
 
 def is_older_state(state: bytes) -> bool:
     """Such a state cannot tell whether a log has only grown since."""

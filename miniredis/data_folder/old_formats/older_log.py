@@ -8,8 +8,6 @@ signs say which commands are of that format:
     a replica's log     the command after `NEXT_IS_FIRST`, from a primary of that format
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from typing import Final

@@ -4,8 +4,6 @@ They did up to format 4, but formats 4 and 5 log the same bytes.  So a start loa
 log; without one, the server's text log tells the release.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The remembered settings of a folder, as earlier releases stored and applied them."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import Final

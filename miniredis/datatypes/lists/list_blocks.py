@@ -1,7 +1,5 @@
 """One node of a long list: a pack of several kB (list_packs.py), a compressed pack, or one large element."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

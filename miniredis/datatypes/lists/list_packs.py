@@ -6,8 +6,6 @@ has exactly the size that it needs.  Each element has its shortest encoding, so 
 native/datatypes/list_packs.c draws the layout.  Its functions replace these if it was built; the tests compare both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -7,8 +7,6 @@ when the first entry was computed.  Pushes and pops at the ends therefore do not
 only invalidates the entries of the blocks after it, which are computed again when needed.
 """
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr

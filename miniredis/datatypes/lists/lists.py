@@ -7,8 +7,6 @@ push and pop at both ends: O(block).  get, set, range: O(log blocks + block + m)
 trim: O(removed blocks + block).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

@@ -1,7 +1,5 @@
 """A long list with blocks on disk.  It thaws what an operation changes, and leaves the rest to `Quicklist`."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import cast
 

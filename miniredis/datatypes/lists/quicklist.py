@@ -1,7 +1,5 @@
 """The operations of a long list, which is a row of blocks.  Indexes are checked and not negative."""
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.lists.list_blocks import ESTIMATED_OVERHEAD, Block, exceeds_limit

@@ -5,8 +5,6 @@ A read takes the blocks of a stub from the cache of pages, and leaves the row as
 thaws all that it needs first, and has changed nothing if a page cannot be read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final, cast
 

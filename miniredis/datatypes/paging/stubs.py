@@ -5,8 +5,6 @@ their place.  Its *extent* says which blocks of the page still belong to the val
 copies of a value and its snapshots share them.  A page is needed as long as any object refers to it.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import i64, mypyc_attr
 
 from miniredis.datatypes.guards import GuardedBlock

@@ -4,8 +4,6 @@ Ranks must not count hidden members (field_expiry.py), so `hide_due` takes them 
 until `show_hidden`.  Operations on expiry times cost O(log n) per member.
 """
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.field_expiry import FieldExpiry

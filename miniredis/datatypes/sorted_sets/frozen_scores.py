@@ -1,7 +1,5 @@
 """Read a large sorted set once, in steps, as it was at one moment, while commands change it (see frozen.py)."""
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from miniredis.datatypes.frozen import ABSENT, END, ENTRY_BYTES, HeldBytes

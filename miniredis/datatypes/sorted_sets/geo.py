@@ -9,8 +9,6 @@ latitude and the choice of steps are those of Redis (from its documentation of G
 distances agree to the last digit and unsorted results have the same order.
 """
 
-from __future__ import annotations
-
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable
@@ -95,7 +93,7 @@ def meridian_distance_m(latitude1: float, latitude2: float) -> float:
 
 
 #: A member found by a search: its distance from the centre in metres, its rank, its score.
-Found = tuple[float, int, float]
+type Found = tuple[float, int, float]
 
 
 def _collect_each(area: SearchArea, scores: list[object], first_rank: int, most_m: float, found: list[Found]) -> None:

@@ -6,8 +6,6 @@ methods of `PairsInPython`.  The caller enforces the limits: `PACKED_ENTRIES` me
 native/sorted_sets/score_packs.c draws the layout.  Its functions replace these if it was built; the tests compare both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -4,8 +4,6 @@ native/sorted_sets/score_tree.h draws the version in C, which replaces this one 
 A range of ranks goes from `start` up to but not including `stop`, both from 0 to the size.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable
 from operator import itemgetter
@@ -29,7 +27,7 @@ BOTH: Final = 3
 BLOCK_PAIRS: Final = 2048
 _PAIR_BYTES: Final = 90  # a tuple, a float and a place in a block
 
-Pair = tuple[float, bytes]
+type Pair = tuple[float, bytes]
 
 
 def listed(pairs: list[Pair], parts: int) -> list[object]:

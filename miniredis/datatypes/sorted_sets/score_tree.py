@@ -4,8 +4,6 @@ This class adds the guards of snapshots, and passes a large container that is de
 steps.  Methods that only read are called on `pairs` directly.
 """
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 from mypy_extensions import i64

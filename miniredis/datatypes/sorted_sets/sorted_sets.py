@@ -12,8 +12,6 @@ score can be any double but NaN, which the caller rejects.  -0.0 equals 0.0; a s
 does not, as in Redis.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final, cast
 

@@ -3,8 +3,6 @@
 The C versions (native/datatypes/sorting.c) are used if they were built.  The tests compare both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from operator import itemgetter
 from typing import Final, cast

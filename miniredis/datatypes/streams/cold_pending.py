@@ -7,8 +7,6 @@ changes take little memory, and write no page.  A checkpoint *seals* the rows of
 A method that needs rows may raise UnreadableValue, and has then changed nothing.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
@@ -48,7 +46,7 @@ ANY_TIME: Final = 1 << 63
 _NOT_COLD: Final[tuple[int, Row]] = (0, (-1,))
 
 #: The place of an entry in the order of idle times: its time of delivery, its rank and its ID.
-Age = tuple[int, int, int]
+type Age = tuple[int, int, int]
 
 
 def age_of(row: Row, unranked: int) -> Age:

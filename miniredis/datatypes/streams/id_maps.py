@@ -1,7 +1,5 @@
 """A sorted map from IDs to a few integers, in Python and in C (native/datatypes/id_maps.c), where it has no objects."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator
 from typing import Any, Final
@@ -16,7 +14,7 @@ INTEGER_BYTES: Final = 18
 #: The number of rows in one step of a pass over a map.
 BATCH: Final = 256
 
-Row = tuple[int, ...]
+type Row = tuple[int, ...]
 
 
 class IdMapInPython:

@@ -10,8 +10,6 @@ The summary is `r`, the number of rows, the bytes of the rest, the first and the
 and a mask of the owners.  The key list of the segment has it too.  lua/pages.lua also reads this format.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable

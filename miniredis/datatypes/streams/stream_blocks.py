@@ -4,8 +4,6 @@ stream_entries.py describes the format of an entry.  A deleted entry is only mar
 number of bytes at the start that contain only deleted entries and are not read.
 """
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from mypy_extensions import mypyc_attr

@@ -6,8 +6,6 @@ the block's first entry, else the number of fields, then fields and values, alte
 version is used if it was built; the tests compare both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -74,14 +72,14 @@ def append_entry_in_python(
 
 
 #: The ID of an entry as a pair: milliseconds, sequence number.
-IdPair = tuple[int, int]
+type IdPair = tuple[int, int]
 #: (data of a block, bytes to skip, ID and fields of its first entry, first ID, last ID, limit, backwards) -> the
 #: entries from the first to the last ID, encoded for a reply, and their number.  Deleted entries are omitted.  With
 #: `backwards` the order is descending, and `limit` counts from the end.
-EncodeEntries = Callable[[bytearray, int, IdPair, list[bytes], IdPair, IdPair, int, bool], tuple[bytes, int]]
+type EncodeEntries = Callable[[bytearray, int, IdPair, list[bytes], IdPair, IdPair, int, bool], tuple[bytes, int]]
 #: (data of a block, bytes to skip, ID and fields of its first entry, first ID, last ID, limit) -> the same entries as
 #: objects: each ID followed by a list of fields and values.
-DecodeEntries = Callable[[bytearray, int, int, list[bytes], int, int, int], list[object]]
+type DecodeEntries = Callable[[bytearray, int, int, list[bytes], int, int, int], list[object]]
 
 append_entry: Final[Callable[[bytearray, int, int, list[bytes], list[bytes]], int]] = from_native(
     "entries", "append_entry", append_entry_in_python

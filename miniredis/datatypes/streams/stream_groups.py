@@ -9,8 +9,6 @@ With hot-memory, most entries of a long list are *cold* instead (cold_pending.py
 then raise UnreadableValue, and has changed nothing.  A command that changes several entries calls `prepare` first.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from heapq import merge

@@ -3,8 +3,6 @@
 The integer is `ms << 64 | seq`; the text form is `ms-seq`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -5,8 +5,6 @@ existing entry.  A message ID is remembered for some seconds, and only a limited
 recording one: O(1).
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from typing import Final
 

@@ -6,8 +6,6 @@ of a block are those of Redis, because approximate trimming depends on them.  So
 datatypes/paging.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final, cast
 

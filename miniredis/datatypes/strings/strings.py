@@ -3,8 +3,6 @@
 A string is `bytes`, or a `bytearray` after a command changed it in place.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.numbers import parse_int64

@@ -3,8 +3,6 @@
 It stores the vectors of the graph in hnsw.py too.  vector_index.py documents the methods.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from typing import Final
@@ -19,7 +17,7 @@ BLOCK_NUMBERS: Final = 1 << 16
 #: More than the relative error of a sum with 32 bits.
 TOLERANCE: Final = 1e-4
 
-Neighbour = tuple[float, int]
+type Neighbour = tuple[float, int]
 
 
 class LabelFilter:

@@ -22,8 +22,6 @@ graph, up to LARGE_GRAPH nodes.  From there on a search without a filter visits 
 measure all their neighbours with one call of numpy.  vector_index.py documents the methods.
 """
 
-from __future__ import annotations
-
 import struct
 from array import array
 from collections.abc import Iterator

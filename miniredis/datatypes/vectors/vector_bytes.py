@@ -1,7 +1,5 @@
 """Functions on vectors outside of an index.  Those of native/vectors/vector_bytes.h replace them if it was built."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable
 from typing import Any, Final

@@ -10,8 +10,6 @@ and answered in 0.41 ms, usearch 1,700 and 1.0 ms (8 bits per number); this one 
 the same recall of 0.98.
 """
 
-from __future__ import annotations
-
 import struct
 from array import array
 from collections.abc import Callable

@@ -5,8 +5,6 @@ where the C code and Redis use floats, so that scores and files are the same.  R
 with a few: for a large matrix BLAS would start threads, and may round equal rows differently.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import wraps

@@ -8,8 +8,6 @@ No file cancels `requirepass`.  A file that does not name the user `default` lea
 `nopass`, as ACL SAVE and CONFIG REWRITE wrote before the password was set, the user keeps the password.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from hmac import compare_digest

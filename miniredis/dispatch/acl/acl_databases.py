@@ -5,8 +5,6 @@ both; a few commands use all databases.  An invalid database number denies nothi
 error.
 """
 
-from __future__ import annotations
-
 from miniredis.commands.declaration import READONLY, WRITE, Command
 from miniredis.commands.footprint import Scope
 from miniredis.resp.numbers import parse_int64

@@ -1,7 +1,5 @@
 """ACL LOG: denied commands and failed logins, newest first; equal ones within a minute share one entry."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.numbers import format_double

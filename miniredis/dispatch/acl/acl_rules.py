@@ -11,8 +11,6 @@ A rule that cannot be applied raises RuleError.  To apply several rules or none,
 keep the copy only if all succeed.  Error messages do not contain passwords.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -6,8 +6,6 @@ check.  Key and channel patterns are compiled beforehand.  acl_rules.py parses t
 databases that a command uses.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from typing import Final

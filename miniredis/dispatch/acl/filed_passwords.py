@@ -6,8 +6,6 @@ hashes: as long as a file has the old password, the new ones count in its place.
 The server that loads such content takes the new ones out of the stored rule, or the old content would bring them back.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.acl.acl_users import hash_password

@@ -4,8 +4,6 @@ The directives `enable-debug-command` and `enable-module-command` can be `yes`, 
 clients on this machine.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.clients.connection import ClientConnection

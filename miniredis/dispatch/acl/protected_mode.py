@@ -3,8 +3,6 @@
 In protected mode, a server or sentinel whose default user has no password accepts connections from this machine only.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.acl.protected_commands import is_loopback

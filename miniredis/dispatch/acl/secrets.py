@@ -1,7 +1,5 @@
 """Hides passwords in commands that are logged or sent to MONITOR."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.declaration import Command

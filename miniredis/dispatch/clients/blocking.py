@@ -1,7 +1,5 @@
 """Blocks clients, and unblocks them when a key has changed or their time is up; waiting.py stores them."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 from twisted.internet.defer import Deferred

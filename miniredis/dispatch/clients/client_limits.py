@@ -6,8 +6,6 @@ before it count against `client-query-buffer-limit`.  Above `maxmemory-clients` 
 `timeout` disconnects idle normal clients.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.config.config import Config

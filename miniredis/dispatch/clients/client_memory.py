@@ -1,7 +1,5 @@
 """The memory of all clients of a server, which counts toward maxmemory and maxmemory-clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

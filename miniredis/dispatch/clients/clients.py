@@ -1,7 +1,5 @@
 """The connected clients, and their descriptions and filters for CLIENT LIST and CLIENT KILL."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from typing import Final
 
@@ -17,7 +15,7 @@ from miniredis.resp.errors import ReplyError, error, syntax_error
 from miniredis.resp.numbers import parse_int64
 
 #: Whether a client matches one filter.
-Filter = Callable[[Session], bool]
+type Filter = Callable[[Session], bool]
 
 #: Options of CLIENT LIST and KILL that have no NOT- form.
 NEVER_NEGATED: Final = (b"maxage", b"idle", b"skipme")

@@ -1,7 +1,5 @@
 """The interface of a client's connection; the server implements it with sockets, tests with lists."""
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 

@@ -6,8 +6,6 @@ session lasts until all have run.  Only a *blocked* client is given up with its 
 may never end, and BLPOP would take an element that nobody reads.
 """
 
-from __future__ import annotations
-
 from miniredis.commands.declaration import READONLY
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine

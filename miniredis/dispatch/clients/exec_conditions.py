@@ -1,7 +1,5 @@
 """The conditions of EXEC, as in Valkey 9.2: `EXEC [IFEQ key value | IFNE key value | NX key | XX key]...`."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from miniredis.commands.context import Context

@@ -4,8 +4,6 @@ A message is encoded once for each protocol version, not for each subscriber.  A
 messages delays nobody: it is disconnected at its output limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -47,7 +45,7 @@ WHILE_SUBSCRIBED: Final = (
 
 CONFIRMED: Final = tuple([name for name in WHILE_SUBSCRIBED if name.endswith(b"subscribe")])
 
-Subscribers = dict[Session, None]
+type Subscribers = dict[Session, None]
 
 
 def subscription_confirmations(reply: object) -> list[object]:

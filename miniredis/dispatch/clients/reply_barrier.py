@@ -5,8 +5,6 @@ when `committed` reaches it.  A held client runs no further requests.  replicati
 reports the commits; this module is the part that runs for every command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

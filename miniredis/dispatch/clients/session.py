@@ -4,8 +4,6 @@ The engine runs its commands, and the connection transfers its bytes.  `out` col
 connection sends it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

@@ -8,8 +8,6 @@ message.  While no client uses tracking, the table is empty, no events are colle
 If a client changes a key itself, its notification follows the reply to the command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The options of a client's CLIENT TRACKING, and its state."""
 
-from __future__ import annotations
-
 
 class TrackingOptions:
     """Exists from CLIENT TRACKING ON to OFF, RESET or the end of the connection."""

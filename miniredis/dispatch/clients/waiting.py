@@ -3,8 +3,6 @@
 This module only stores them; blocking.py retries their commands and ends their time-outs.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 
 from twisted.internet.defer import Deferred

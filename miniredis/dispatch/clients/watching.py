@@ -1,7 +1,5 @@
 """WATCH: makes EXEC fail if a watched key has changed."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.clients.client_memory import REGISTRATION_BYTES

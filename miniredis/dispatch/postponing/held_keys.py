@@ -5,8 +5,6 @@ another node.  So does a command that may write it without naming it: one whose 
 write without keys, such as FLUSHDB; or one that wakes a blocked client, such as that of BLMOVE.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.commands.declaration import WRITE, Command

@@ -1,7 +1,5 @@
 """Sliced reads of one key, such as a long VSIM."""
 
-from __future__ import annotations
-
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Client, Context

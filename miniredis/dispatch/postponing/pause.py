@@ -1,7 +1,5 @@
 """CLIENT PAUSE: postpones all commands, or only those that may write, until the pause ends."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -10,8 +10,6 @@ Requests are woken oldest first.  A request stays in its queue until it has been
 requests from overtaking it.  If the same rule postpones it again, it keeps its place.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.dispatch.clients.connection import ClientConnection

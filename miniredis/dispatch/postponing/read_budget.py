@@ -4,8 +4,6 @@ The first slice of a search runs as a command, outside of the scheduler's budget
 clients have taken as long as that budget, further searches are postponed to later turns.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.declaration import Command

@@ -6,8 +6,6 @@ request or reply, eviction, listeners to effects), its code calls `interrupt`, a
 anew.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -30,7 +28,7 @@ NEVER_NS: Final = 1 << 62
 SAMPLE_NS: Final = 10_000_000
 
 #: Gets a command that has run, its time in nanoseconds and its reply.
-TimeListener = Callable[[Session, Command, list[bytes], int, object], None]
+type TimeListener = Callable[[Session, Command, list[bytes], int, object], None]
 
 
 class CallTimer:

@@ -3,8 +3,6 @@
 Passwords among the arguments are replaced.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

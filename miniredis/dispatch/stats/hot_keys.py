@@ -6,8 +6,6 @@ by more than what was subtracted.  Without a HOTKEYS session commands are not sl
 only while it has listeners.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from twisted.internet.defer import Deferred

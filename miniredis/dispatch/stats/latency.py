@@ -4,8 +4,6 @@ Below 65.5 us, where nearly all commands end, the histogram's buckets are 1.024 
 shift and one addition.  Above, each power of two has 16 buckets.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

@@ -1,7 +1,5 @@
 """used_memory: the memory of keys, clients and other parts, as the server counts it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.clients.client_memory import ClientMemory

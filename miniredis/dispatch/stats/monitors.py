@@ -1,7 +1,5 @@
 """Sends every command to the clients that use MONITOR."""
 
-from __future__ import annotations
-
 from miniredis.commands.declaration import ADMIN, SKIP_MONITOR, Command
 from miniredis.dispatch.acl.secrets import without_secrets
 from miniredis.dispatch.clients.session import REPLY_OFF, Session

@@ -1,7 +1,5 @@
 """The statistics of one server, as INFO, SLOWLOG and LATENCY show them."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable
 from typing import Final
@@ -79,7 +77,7 @@ class ServerCounters:
 
 
 #: Returns fields of an INFO section: (name, value).
-InfoSource = Callable[[], list[tuple[str, object]]]
+type InfoSource = Callable[[], list[tuple[str, object]]]
 
 MAX_ERROR_CODES: Final = 128
 

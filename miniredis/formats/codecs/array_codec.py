@@ -1,7 +1,5 @@
 """The codec for arrays: elements with their indexes, in the format of Redis 8.8."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 
@@ -14,7 +12,7 @@ from miniredis.formats.registry import ITEMS_PER_COMMAND, CommandSink, CountedLo
 
 TYPE_ARRAY: Final = 28
 #: Indexes and their elements.
-Items = list[tuple[int, bytes]]
+type Items = list[tuple[int, bytes]]
 
 # Formats of an element.
 _TEXT: Final = 0

@@ -6,8 +6,6 @@ container is a list of positions, a set of 65,536 bits, or a list of runs.  All 
 counts bits from the lowest of a byte, Redis from the highest.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from struct import error as StructError
 from struct import unpack_from

@@ -1,7 +1,5 @@
 """The codec for hashes, with the formats of Redis 7.4 and Valkey 9 for the expiry of fields."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.datatypes.flat_forms import HASH_LISTPACK, FlatLoader, Opener

@@ -1,7 +1,5 @@
 """The parts that the codecs of collections share.  Each takes some items, so a large value can be written in steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final
 
@@ -14,7 +12,7 @@ PIECE_BYTES: Final = 256 << 10
 FOR_VALKEY: Final = -1
 
 #: The expiry of an item, or None.
-ExpiryOf = Callable[[bytes], "int | None"]
+type ExpiryOf = Callable[[bytes], int | None]
 
 
 def save_expiring_head(count: int, earliest_ms: int, sink: RdbSink) -> None:

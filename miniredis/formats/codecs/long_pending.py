@@ -4,8 +4,6 @@ An RDB file has all rows of a group without their owners, and then the IDs of ea
 each row.  Consumers take turns, so a visit of each page for each consumer would take far too long.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator
 from math import isqrt

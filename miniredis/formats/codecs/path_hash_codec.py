@@ -4,8 +4,6 @@ Valkey 9.2 stores the number of paths, and for each the path, the number of its 
 Every other version gets the flat hash (datatypes/path_hashes.py), and an extension that marks it as a path hash.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from typing import Final

@@ -1,7 +1,5 @@
 """The codec for sets, with the format of Redis 8.12 for the expiry of members."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.datatypes.expiring_sets import ExpiringSet

@@ -1,7 +1,5 @@
 """The codec for sorted sets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, cast
 

@@ -12,8 +12,6 @@ PRODUCERS --> PRODUCER --> MESSAGE... --> COUNTERS.
 A `PendingLoader` may take the rows of a long pending list.  JOIN then follows the last consumer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from enum import Enum, auto
 from typing import Final, cast

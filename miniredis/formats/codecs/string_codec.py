@@ -4,8 +4,6 @@ It also loads two types of Redis 8.12 that are strings here: compressed bitmaps,
 number that CL.THROTTLE stores.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.datatypes.flat_forms import EDITED_STRING, Opener

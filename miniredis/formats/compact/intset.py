@@ -3,8 +3,6 @@
 Four bytes for the size of an element (2, 4 or 8), four for the count, then the elements in ascending order.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 

@@ -5,8 +5,6 @@ encoding and data, followed by the length of both, to be read backwards (1 to 5 
 everything.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.compact.packed import SMALL, PackedReader

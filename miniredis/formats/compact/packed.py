@@ -4,8 +4,6 @@ A few malicious bytes may decompress to a large blob.  Adding a batch at a time 
 small multiple of the blob.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

@@ -4,8 +4,6 @@ Four bytes of total size, four of the last entry's offset, two of the entry coun
 255.  An entry consists of the size of the previous one (1 byte, or 254 and four), its encoding, and its data.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.compact.packed import SMALL, PackedReader

@@ -5,8 +5,6 @@ of the unused space, value, unused space.  At the end is a byte 255.  A length i
 bytes.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.compact.packed import PackedReader

@@ -1,7 +1,5 @@
 """The segments of one table of keys, and the state of each key: cold, warm or changed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final, cast
 

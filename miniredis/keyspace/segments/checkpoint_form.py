@@ -1,7 +1,5 @@
 """The form in which a view (keyspace/view.py) writes a checkpoint: a record for each changed key."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, cast
 

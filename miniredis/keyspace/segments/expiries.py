@@ -4,8 +4,6 @@ A checkpoint writes a *retiming* for such a key: a record PEXPIREAT or PERSIST. 
 record.  A merge that copies the value gives the copy that expiry, so retimings are waste.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, cast
 

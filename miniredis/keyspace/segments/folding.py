@@ -1,7 +1,5 @@
 """*Folding* makes the next checkpoint write a value whole, so that merges can free its base and its patches."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from miniredis.datatypes.table import Table, UnreadableValue

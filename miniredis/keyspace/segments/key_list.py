@@ -14,8 +14,6 @@ With HAS_PAGES, the key is preceded by its length (4) and followed by `Entry.pag
 Numbers are little-endian.  native/store/key_lists.h reads and writes entries too.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from struct import error as struct_error
 from typing import Final

@@ -1,7 +1,5 @@
 """The kind of a stored value: what is known of it without reading it, and how its bytes become a value again."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.datatypes.expiring_sets import ExpiringSet

@@ -3,8 +3,6 @@
 Of a list or a stream, only the part outside its pages counts.  A value that was only read can leave memory at any time.
 """
 
-from __future__ import annotations
-
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.eviction import Candidate
 from miniredis.keyspace.keyspace import Keyspace

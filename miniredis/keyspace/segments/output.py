@@ -1,7 +1,5 @@
 """Distributes the records of a checkpoint or a merge over new segments, whose text waits here for the disk."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -6,8 +6,6 @@ Loading such a value stops the server for a noticeable time, so it must not happ
 - A value that is loaded again soon after it has left is pinned for longer.  A pass over many values pins none.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.keyspace.segments.backing import TableBacking

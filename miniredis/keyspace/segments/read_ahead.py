@@ -1,7 +1,5 @@
 """Brings the values of cold keys into the system's cache, so that `Table.peek` will not wait for the disk."""
 
-from __future__ import annotations
-
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.segments.backing import TableBacking
 from miniredis.keyspace.segments.key_list import offset_at, size_at

@@ -1,7 +1,5 @@
 """Reads whole segments in the order of their files, for snapshots and merges.  No value enters a table."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from errno import EIO
 from typing import Final

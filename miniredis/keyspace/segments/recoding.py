@@ -1,7 +1,5 @@
 """Lets BGREWRITEAOF write values in their present encoding, as a rewrite does.  Merges only copy bytes."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Iterator
 

@@ -5,8 +5,6 @@ The *address* of a record stands in a table in place of its value:
     COLD_FORM: 1 | slot of the segment in its store: 3 | number of the record: 2 | location (key_list.py): 16
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import i64, mypyc_attr

@@ -1,7 +1,5 @@
 """Segments that are written and merged together: those of one table (backing.py), or those of all pages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from miniredis.datatypes.table import Backing, Table

@@ -1,7 +1,5 @@
 """The segments of all databases of a server, and hot-memory: which values leave memory."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from random import Random

@@ -7,8 +7,6 @@ HSET heads key head, then SET key marker [PXAT time]  |  HSET pages name page   
 PING #CRC64:...                                                                          ends a *block*
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from hashlib import sha1
 from typing import Final

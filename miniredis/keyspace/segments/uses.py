@@ -4,8 +4,6 @@ Each stop appends frames (formats/side_files.py), each after its length in eight
 meaning of its stamps, and then a database, a key and a stamp for each key that was used.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

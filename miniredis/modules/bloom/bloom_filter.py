@@ -6,8 +6,6 @@ functions and data formats are those of RedisBloom: filters can move between bot
 SCANDUMP.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import ceil, log
 from struct import Struct, error

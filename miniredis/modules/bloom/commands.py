@@ -1,7 +1,5 @@
 """The commands BF.* of Bloom filters, except those of item_commands.py."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.footprint import NAMED_KEYS

@@ -1,7 +1,5 @@
 """The commands CF.* of cuckoo filters, except those of item_commands.py."""
 
-from __future__ import annotations
-
 from miniredis.commands.footprint import NAMED_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.dispatch.contexts import engine_of

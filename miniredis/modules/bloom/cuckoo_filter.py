@@ -6,8 +6,6 @@ the other one.  If both buckets are full, a fingerprint is moved to its other bu
 of RedisBloom: filters can move between both servers as RDB data and as chunks of SCANDUMP.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from struct import Struct, error
 from typing import ClassVar, Final

@@ -1,7 +1,5 @@
 """Helpers of the Bloom and cuckoo filter commands: size limits, error replies, chunks of SCANDUMP."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.errors import FormatError

@@ -3,8 +3,6 @@
 Those of old_formats/filters.py have other hash functions, and use their own methods instead of the functions in C.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

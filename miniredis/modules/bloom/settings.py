@@ -1,7 +1,5 @@
 """The settings of new filters, and how they are created."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.keys.serialization import replay_as_restore

@@ -1,7 +1,5 @@
 """The commands JSON.ARR*, for arrays in documents; JSON.ARRAPPEND is in updates.py."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.footprint import NAMED_KEYS

@@ -1,7 +1,5 @@
 """Parse BSON, which JSON.SET and JSON.MERGE accept with FORMAT BSON."""
 
-from __future__ import annotations
-
 from math import isfinite
 from struct import unpack_from
 from typing import Final

@@ -3,8 +3,6 @@
 The other commands are in reading.py, inspection.py, updates.py and arrays.py.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context
@@ -97,9 +95,9 @@ NO_OPTIONS: Final = _Options([], ())
 
 
 #: Where to write a value: the keys of a node to replace and None, or the keys of an object and a name to add to it.
-_Target = tuple[Keys, str | None]
+type _Target = tuple[Keys, str | None]
 #: A key, path and value of JSON.MSET: as a JSON.SET, its targets or None for the root, and the value.
-_Assignment = tuple[list[bytes], list[_Target] | None, JsonValue]
+type _Assignment = tuple[list[bytes], list[_Target] | None, JsonValue]
 
 
 def _targets(root: Json, path: Path, condition: bytes) -> list[_Target]:

@@ -4,8 +4,6 @@ A write whose path meets a missing object does other things with that setting th
 depend on the setting, so it is replayed place by place, with paths that exist.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple, cast
 
 from miniredis.modules.api import Context

@@ -1,7 +1,5 @@
 """Helpers of all JSON commands: load a key's document, find and change nodes in it, create error replies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from sys import getsizeof
 from typing import Final

@@ -1,7 +1,5 @@
 """The functions of JSONPath expressions, such as length(@), $.a.sum() and match(@.name, "a.*")."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import ceil, floor, sqrt
 from typing import Final
@@ -12,7 +10,7 @@ from miniredis.modules.json.regex import matches
 from miniredis.modules.json.text import MIN_INTEGER, Json
 
 #: Receives the values of each argument; returns Nothing if the number of arguments is wrong.
-Function = Callable[[list[list[Json]]], Values]
+type Function = Callable[[list[list[Json]]], Values]
 
 
 def _value(arguments: list[list[Json]]) -> Values:

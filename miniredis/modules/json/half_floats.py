@@ -1,7 +1,5 @@
 """The option FPHA of JSON.SET: round the numbers of arrays to a given float format."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from math import isinf

@@ -1,7 +1,5 @@
 """The commands that describe the nodes of documents: JSON.TYPE, STRLEN, OBJKEYS, OBJLEN, RESP and DEBUG."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Read documents that RedisJSON 1 saved: a tree of nodes, each after the code of its type."""
 
-from __future__ import annotations
-
 from json import dumps
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Comparisons, arithmetic and set relations in JSONPath expressions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from math import fmod, isfinite
 from typing import Final
@@ -10,8 +8,8 @@ from miniredis.modules.json.query import OPERATIONS_PER_VISIT, Computed, Conditi
 from miniredis.modules.json.regex import matches
 from miniredis.modules.json.text import MIN_INTEGER, Json
 
-Relation = Callable[[Walk, Json, Json], bool]
-Calculation = Callable[[float, float], float | None]
+type Relation = Callable[[Walk, Json, Json], bool]
+type Calculation = Callable[[float, float], float | None]
 
 
 def is_number(node: Json) -> bool:

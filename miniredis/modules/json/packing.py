@@ -11,8 +11,6 @@ used by path stays small, and one that is often used so becomes quick.
 The twins of these functions are in native/json/json_packing.h and json_scanning.h.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from json import JSONDecoder
 from typing import Final

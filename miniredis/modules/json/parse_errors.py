@@ -3,8 +3,6 @@
 A second parser looks for the first error.  It runs only for texts that were rejected, so valid JSON is not slowed down.
 """
 
-from __future__ import annotations
-
 from typing import Final, NoReturn
 
 BLANKS: Final = frozenset(b" \n\t\r")

@@ -4,8 +4,6 @@ The usual paths have a *plan*, which native/json/json_paths.c makes and follows.
 paths, and are asked for the others.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

@@ -7,8 +7,6 @@ This is the one grammar of paths, and the source of their error texts.  native/j
 common part for speed, and leaves all else to it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress

@@ -3,8 +3,6 @@
 path_parser.py creates them, operators.py and functions.py have the computations, and `Walk` evaluates them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import cmp_to_key
 from typing import Final
@@ -233,9 +231,9 @@ class Computed(list[Json]):
 
 
 #: The values of an operand; None is Nothing, which counts as no value.
-Values = list[Json] | None
-Operand = Callable[[Walk, Json], Values]
-Condition = Callable[[Walk, Json], bool]
+type Values = list[Json] | None
+type Operand = Callable[[Walk, Json], Values]
+type Condition = Callable[[Walk, Json], bool]
 
 
 def steps_operand(steps: list[Step], from_root: bool) -> Operand:

@@ -1,7 +1,5 @@
 """JSON.GET and JSON.MGET."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

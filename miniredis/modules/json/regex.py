@@ -3,8 +3,6 @@
 It is the common syntax of Rust's `regex`; a pattern with anything else is invalid.
 """
 
-from __future__ import annotations
-
 import operator
 import re
 import sys

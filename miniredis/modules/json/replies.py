@@ -1,7 +1,5 @@
 """Convert documents to RESP replies for the option FORMAT and for JSON.RESP."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

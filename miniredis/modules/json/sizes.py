@@ -4,8 +4,6 @@ The size of a tree is the sum of its parts, so a change need only measure what i
 twin in native/json/json_text.c.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

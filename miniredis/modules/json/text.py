@@ -4,8 +4,6 @@ Numbers are signed or unsigned 64-bit integers, or doubles.  The nesting of docu
 process them recursively.  The functions named `*_in_python` have twins in native/json/json_text.c.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from itertools import islice

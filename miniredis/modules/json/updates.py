@@ -1,7 +1,5 @@
 """The commands that compute a node from its old value: JSON.NUM*, STRAPPEND, ARRAPPEND and TOGGLE."""
 
-from __future__ import annotations
-
 import math
 from enum import Enum, auto
 from typing import cast

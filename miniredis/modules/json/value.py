@@ -1,7 +1,5 @@
 """The value type for documents."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import ClassVar, Final
 

@@ -1,7 +1,5 @@
 """Runs an older command of a log with the code of its format; data_folder/old_formats/older_log.py says which."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

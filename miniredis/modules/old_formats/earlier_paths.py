@@ -4,8 +4,6 @@ A filter also tested a node that is no container.  `!=`, `nin` and `noneof` were
 never counted as an array, and a function of Nothing was Nothing.  Some numbers had another type.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from math import ceil, floor, fmod
 from typing import Final

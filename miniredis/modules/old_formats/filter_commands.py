@@ -4,8 +4,6 @@ Its log has only the items that were new to a filter.  With another hash functio
 the filters are those of filters.py.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.formats.errors import FormatError

@@ -4,8 +4,6 @@ The items of a filter cannot be recovered, so it cannot be converted: it keeps i
 filters are those of the package `bloom`.
 """
 
-from __future__ import annotations
-
 from hashlib import blake2b
 from math import ceil, log
 from typing import ClassVar, Final

@@ -5,8 +5,6 @@ index before the start found nothing, a filter never tested a scalar itself, and
 paths were checked when they were logged, so the parser accepts more than the grammar does.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Final, NamedTuple
@@ -24,10 +22,10 @@ DECIMAL: Final = re.compile(r"-?\d+\.\d+")
 CONSTANTS: Final[dict[str, Json]] = {"true": True, "false": False, "null": None}
 OPERATORS: Final = ("==", "=", "!=", "<", ">", "<=", ">=")
 
-Container = dict[str, Json] | list[Json]
+type Container = dict[str, Json] | list[Json]
 #: Arguments: the root of the document, and the node that is tested.
-Test = Callable[[Json, Json], bool]
-Operand = Callable[[Json, Json], list[Json]]
+type Test = Callable[[Json, Json], bool]
+type Operand = Callable[[Json, Json], list[Json]]
 
 
 class Place(NamedTuple):

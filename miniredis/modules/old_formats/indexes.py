@@ -1,7 +1,5 @@
 """Search indexes as earlier releases saved them: their definitions in RDB files, and their terms."""
 
-from __future__ import annotations
-
 from typing import Final
 
 #: The release that last changed the records of saved terms, or what is indexed for a document.  An index of another one

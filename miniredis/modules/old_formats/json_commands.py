@@ -4,8 +4,6 @@ There a name could be added below a wildcard, JSON.MERGE with null deleted the n
 values, a deletion kept the order of names, and integers became doubles instead of wrapping around.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from math import isfinite

@@ -1,7 +1,5 @@
 """Reads a time series in the encoding of miniredis 0.1."""
 
-from __future__ import annotations
-
 from array import array
 from typing import Final
 

@@ -5,8 +5,6 @@ samples were deleted as soon as they left the retention, the last of two options
 time-weighted averages had other formulas.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from contextlib import suppress
 from itertools import pairwise

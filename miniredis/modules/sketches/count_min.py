@@ -3,8 +3,6 @@
 An item has one counter in each row.  The smallest of them is the estimate, which is never below the true count.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable, Iterator
 from typing import ClassVar, Final

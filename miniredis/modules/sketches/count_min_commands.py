@@ -1,7 +1,5 @@
 """The commands CMS.* of count-min sketches, except those of counting_commands.py."""
 
-from __future__ import annotations
-
 from math import ceil, log10
 from struct import pack, unpack
 

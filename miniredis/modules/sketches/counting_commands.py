@@ -1,7 +1,5 @@
 """The most frequent commands of sketches, which add items and ask for estimates."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import isinf
 from typing import Final

@@ -5,8 +5,6 @@ the digest is queried, all are sorted and neighbours are merged as far as their 
 Every step is the same as in Redis's library, so that a digest gives the same results after it moves between servers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from math import ceil, floor, inf, isclose, log, nan, pi
 from typing import ClassVar, Final

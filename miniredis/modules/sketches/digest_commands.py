@@ -1,7 +1,5 @@
 """The commands TDIGEST.* of t-digests, except those of counting_commands.py."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import floor, inf, isfinite, nan
 from typing import Final

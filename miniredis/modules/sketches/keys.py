@@ -1,7 +1,5 @@
 """Helpers of all sketch commands: load the sketch of a key, parse numbers."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

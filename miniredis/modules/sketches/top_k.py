@@ -3,8 +3,6 @@
 A heap next to the table holds the k items with the largest counts; the smallest count is at its root.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable, Iterator
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The commands TOPK.* of top-k sketches, except those of counting_commands.py."""
 
-from __future__ import annotations
-
 from itertools import chain
 from typing import Final
 

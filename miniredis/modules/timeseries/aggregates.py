@@ -1,7 +1,5 @@
 """Aggregate the samples of a time bucket, for TS.RANGE and compaction rules."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Sequence

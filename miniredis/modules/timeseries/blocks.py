@@ -3,8 +3,6 @@
 Appending a sample or replacing the last one takes constant time.  Any other change encodes the rest of one chunk again.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from typing import Final

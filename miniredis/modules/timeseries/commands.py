@@ -4,8 +4,6 @@ Those that add samples are in sample_commands.py, those for rules in rule_comman
 reading.py and label_queries.py.
 """
 
-from __future__ import annotations
-
 from miniredis.commands.footprint import WRITES_OTHER_KEYS
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, Module

@@ -1,7 +1,5 @@
 """Update the target series of compaction rules after a change of their source series."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left
 from math import isfinite, isnan

@@ -1,7 +1,5 @@
 """Creates a series for its first sample, with the rules of the directive ts-compaction-policy."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

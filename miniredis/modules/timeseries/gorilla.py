@@ -8,8 +8,6 @@ A chunk in memory is a bytearray that grows with its bits.  It also has a *mark*
 samples, where decoding can begin.  native/timeseries/sample_chunk.h has a drawing, and samples.c these functions in C.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable
 from functools import lru_cache
@@ -32,7 +30,7 @@ MAX_DATA_BYTES: Final = 1 << 28
 
 #: What the encoder knows after a sample: its time, its distance, the bits of its value, the number of bits used so far,
 #: and the leading and trailing zeros of the last changed value.
-State = tuple[int, ...]
+type State = tuple[int, ...]
 STATE: Final = Struct("=QQQIHH")
 #: A chunk begins with the number of its samples and its size, the last state and the one before that, and the marks.
 COUNTS: Final = Struct("=II")

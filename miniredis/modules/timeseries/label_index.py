@@ -1,7 +1,5 @@
 """Finds the series of a database by their labels: an inverted index from each label's name and value to keys."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import cast
 

@@ -1,7 +1,5 @@
 """Parse the arguments of TS.MRANGE and similar commands that select series by their labels."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.timeseries.aggregates import AGGREGATES, NOT_REDUCING

@@ -1,7 +1,5 @@
 """The TS commands that select series by labels."""
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Parse the options that create or change a series."""
 
-from __future__ import annotations
-
 from math import isnan
 from typing import Final
 

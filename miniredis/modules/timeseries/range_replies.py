@@ -1,7 +1,5 @@
 """The replies with the samples of series.  C selects, aggregates and encodes them; ranges.py does what it cannot."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -18,7 +16,9 @@ from miniredis.resp.replies import EncodedItems, MapReply, Preencoded
 
 #: ([(blocks, retention)], range, reducer or b"" for one series, is_reverse, RESP version, most buckets) -> the number
 #: of samples and their encoding; None for too many buckets, or for times that may overflow.
-EncodeRange = Callable[[list[tuple[SampleBlocks, int]], RangeOptions, bytes, bool, int, int], tuple[int, bytes] | None]
+type EncodeRange = Callable[
+    [list[tuple[SampleBlocks, int]], RangeOptions, bytes, bool, int, int], tuple[int, bytes] | None
+]
 encode_range: Final[EncodeRange | None] = from_native("ranges", "encode_range", None)
 encode_sample: Final[Callable[[int, float, int], bytes] | None] = from_native("ranges", "encode_sample", None)
 

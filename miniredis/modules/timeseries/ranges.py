@@ -3,8 +3,6 @@
 native/timeseries/ranges.c does the same for the usual replies; the tests compare both.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
@@ -25,7 +23,7 @@ from miniredis.modules.timeseries.span import RangeOptions
 #: The limit for the buckets of one reply with EMPTY.
 MAX_BUCKETS: Final = 1_000_000
 #: A time with its value, or with the value of each aggregate.
-Sample = tuple[int, list[float]]
+type Sample = tuple[int, list[float]]
 
 
 def samples_of(series: Series, span: RangeOptions, most: int, *, is_reverse: bool) -> list[Sample]:

@@ -1,7 +1,5 @@
 """The TS commands that read series by their keys."""
 
-from __future__ import annotations
-
 from math import nan
 from typing import Final
 

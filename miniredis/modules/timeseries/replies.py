@@ -1,7 +1,5 @@
 """Convert samples and labels to replies."""
 
-from __future__ import annotations
-
 from math import isinf, isnan
 from typing import Final
 

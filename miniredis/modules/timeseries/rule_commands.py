@@ -1,7 +1,5 @@
 """The commands TS.CREATERULE and TS.DELETERULE."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.footprint import WRITES_OTHER_KEYS

@@ -1,7 +1,5 @@
 """Compaction rules, which write aggregates of one time series to another."""
 
-from __future__ import annotations
-
 from miniredis.modules.timeseries.running import Running
 
 

@@ -5,8 +5,6 @@ give another result: in the bucket in which it was created, and after loading a 
 beyond the retention even if their bucket is still open.
 """
 
-from __future__ import annotations
-
 import sys
 from math import isfinite, isnan
 from typing import Final

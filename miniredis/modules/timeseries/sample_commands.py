@@ -1,7 +1,5 @@
 """The TS commands that add a sample or read the last one.  They are the most frequent, so this module is compiled."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

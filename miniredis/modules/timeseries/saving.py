@@ -1,7 +1,5 @@
 """Read and write time series in the RDB encodings of RedisTimeSeries."""
 
-from __future__ import annotations
-
 import sys
 from array import array
 from functools import partial

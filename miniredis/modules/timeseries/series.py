@@ -5,8 +5,6 @@ series when a sample of a later bucket arrives, and again when an older bucket c
 is not written yet is usually computed from the samples; running.py has the exceptions.
 """
 
-from __future__ import annotations
-
 from math import isfinite, isnan
 from typing import ClassVar, Final
 

@@ -1,7 +1,5 @@
 """The data of a time series, which saving.py writes and reads; series.py changes it."""
 
-from __future__ import annotations
-
 from typing import ClassVar, Final
 
 from mypy_extensions import mypyc_attr

@@ -3,8 +3,6 @@
 A row is a list that begins with the key.  cluster/queries/gathering.py makes sure that each series has one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from operator import itemgetter
 from typing import Any, Final
@@ -21,7 +19,7 @@ from miniredis.resp.replies import Preencoded
 
 COMMAND: Final = b"_TS.SHARD"
 #: Returns the rows of this node.
-Rows = Callable[[], list[list[Any]]]
+type Rows = Callable[[], list[list[Any]]]
 
 
 def _rows_of_share(share: Share, rows: list[list[Any]]) -> list[list[Any]]:

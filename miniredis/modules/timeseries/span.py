@@ -1,7 +1,5 @@
 """Parse the arguments of TS.RANGE and similar commands: a time range, filters and an aggregation."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.timeseries.aggregates import AGGREGATES

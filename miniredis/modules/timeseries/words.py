@@ -1,7 +1,5 @@
 """Parse times and values, and find options, which may be anywhere in a command; of a repeated one the first counts."""
 
-from __future__ import annotations
-
 import re
 from math import isinf
 from typing import Final, NoReturn

@@ -1,7 +1,5 @@
 """Parse the vectors in a command's arguments: `[REDUCE dim] FP32 bytes` and `VALUES count number ...`."""
 
-from __future__ import annotations
-
 from array import array
 from typing import Final
 

@@ -3,8 +3,6 @@
 The commands that read sets are in reading.py, VSIM is in similarity.py.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.footprint import NAMED_KEYS

@@ -3,8 +3,6 @@
 Each element has a label, a small number that is reused after the element is removed; the index stores vectors by label.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, insort
 from collections.abc import Iterator

@@ -4,14 +4,12 @@ Attributes are stored as the client sent them and may not be valid JSON.  The te
 the text after it need not be.  If a name occurs twice, the first field counts.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final
 
 #: A value in a filter: a number (true and false are 1 and 0), a string, null or a list.
-Value = float | bytes | None | list["Value"]
+type Value = float | bytes | None | list[Value]
 
 _STRING: Final = rb'"([^"\\]*(?:\\.[^"\\]*)*)"'
 _NAME: Final = re.compile(rb"\s*" + _STRING + rb"\s*:\s*", re.DOTALL)

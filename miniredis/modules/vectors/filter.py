@@ -5,8 +5,6 @@ its peculiarities: an operator may follow its operands, a field that an element 
 and `(.x == null)` needs a blank after `null`.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable

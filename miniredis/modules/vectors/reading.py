@@ -1,7 +1,5 @@
 """The commands that read the elements of a vector set and its graph."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from typing import Final

@@ -5,8 +5,6 @@ must evaluate the attributes of each element, those with a large EF, and exact s
 distance to every vector.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Final
 
@@ -23,7 +21,7 @@ DISTANCES_PER_SLICE: Final = 1 << 17
 NUMBERS_PER_SLICE: Final = 2_000_000 if IS_NATIVE else 500_000
 NODES_PER_SLICE: Final = 500
 
-Found = list[tuple[float, int]]
+type Found = list[tuple[float, int]]
 
 
 class _SliceEnded(Exception):

@@ -13,8 +13,6 @@ The farthest neighbour exists in version 1: its index among the links (lower 32 
 upper 32 bits).
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """VSIM: find the elements whose vectors are nearest to a given vector."""
 
-from __future__ import annotations
-
 from array import array
 from math import inf, nan
 from typing import Final

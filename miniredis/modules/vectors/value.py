@@ -1,7 +1,5 @@
 """The value type of vector sets; serialization.py reads and writes it in the format of Redis 8."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import ClassVar
 

@@ -9,8 +9,6 @@ a valid directory of append-only files, which a server can load.  The server's o
 rewritten, turned on or turned off meanwhile.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import suppress

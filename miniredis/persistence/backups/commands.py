@@ -1,7 +1,5 @@
 """BACKUP and its subcommands."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

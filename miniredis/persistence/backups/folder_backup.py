@@ -4,8 +4,6 @@ It is no save of the server's own: it needs no room in `dir`, and its failure re
 name last, so a folder that has one is complete.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress

@@ -55,8 +55,6 @@ maxdisk is set.  A table that was loaded from an RDB file has only changed keys,
 policy.py decides when each operation is due, and all else about room.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from itertools import chain
@@ -114,7 +112,7 @@ REWRITTEN_VALUES: Final = ProblemKind(
 )
 
 #: The steps of a merge, which return the segments for the next manifest.
-Merge = Generator[object, None, list[ManifestEntry]]
+type Merge = Generator[object, None, list[ManifestEntry]]
 
 
 class Checkpoints:

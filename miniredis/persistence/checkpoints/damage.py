@@ -1,7 +1,5 @@
 """Lists each damaged value as a standing problem, from its first failed read until no key refers to it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import count
 from typing import Final

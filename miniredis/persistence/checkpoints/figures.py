@@ -3,8 +3,6 @@
 Sizes are in bytes.  keyspace/segments/account.py defines those of the data.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

@@ -1,7 +1,5 @@
 """What a server knows of its disk.  Each write reads and changes it, so it is compiled, unlike reserve.py."""
 
-from __future__ import annotations
-
 from typing import Final
 
 #: The value of `FreeSpace.size` while the free space is unknown.

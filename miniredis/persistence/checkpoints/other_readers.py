@@ -5,8 +5,6 @@ has the version that the records need, and ends with a *guard* for each module: 
 This server skips the guards, since it checks the types of the records themselves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

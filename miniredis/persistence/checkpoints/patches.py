@@ -12,8 +12,6 @@ Some changes cannot be patches, so the next checkpoint writes the whole value:
 - any change while a module of your own is loaded.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 from miniredis.commands.context import Client, Context

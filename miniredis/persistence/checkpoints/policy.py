@@ -25,8 +25,6 @@ Nothing is refused below a limit.  Beyond it lies a *reserve* for the workers of
     the disk                     the last free space, since nothing lies beyond it
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from math import inf
 from typing import Final

@@ -6,8 +6,6 @@ A request without room may add no data.  It may still move data, as LMOVE does. 
 at its first write, and so can *overdraw*.  Its next call is then refused before it begins.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, SCRIPT_RUNNER, WRITE, Command

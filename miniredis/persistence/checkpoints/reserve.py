@@ -7,8 +7,6 @@ A command cannot be refused once its log fails.  So no other file of the server 
 moment: the reserve, segments, snapshots and saved indexes each ask before they grow.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from contextlib import suppress

@@ -3,8 +3,6 @@
 `measure` only makes a record.  `update` also keeps it as `figures`, and gives the store its part of hot-memory.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.dispatch.executor import Engine

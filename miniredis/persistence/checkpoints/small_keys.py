@@ -8,8 +8,6 @@ that already has segments gives them up when the average falls below about 80 by
 use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Writes one checkpoint: segments for the changed keys, and a base with all that is not in keys."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Generator, Iterator

@@ -3,8 +3,6 @@
 Every repair keeps what it removes or replaces as `FILE.unread-NUMBER`.  Files that a server is writing are not changed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

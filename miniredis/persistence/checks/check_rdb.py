@@ -1,7 +1,5 @@
 """miniredis-check-rdb: reads a whole RDB file and reports its contents, or the position of damage."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Sequence
@@ -35,7 +33,7 @@ for a file that can be loaded.
   -h, --help     show this text
   -v, --version  show the version"""
 
-Say = Callable[[str], None]
+type Say = Callable[[str], None]
 
 
 @dataclass(eq=False)

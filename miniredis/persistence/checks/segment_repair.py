@@ -1,7 +1,5 @@
 """Makes the text of a damaged segment anew.  A lost value becomes a deletion, or an older one would count again."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 
@@ -32,7 +30,7 @@ SEGMENT_HEAD_BYTES: Final = 256
 LOST_ELEMENT: Final = b"miniredis:lost"
 
 #: The new text, its key list or nothing, the database and the lost keys.
-Repair = tuple[bytes, bytes, int, list[bytes]]
+type Repair = tuple[bytes, bytes, int, list[bytes]]
 
 
 def without_damaged_values(data: bytes, keys: KeyList, number: int) -> Repair:

@@ -12,8 +12,6 @@ history is long.  It loses its name before it is deleted.  A copy of the data fo
 its generations to another place, and deletes none of the original's.  Methods raise OSError.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

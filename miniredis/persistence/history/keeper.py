@@ -1,7 +1,5 @@
 """What a running server does for aof-history-seconds.  All work on files is done in the thread."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from functools import partial

@@ -1,7 +1,5 @@
 """`miniredis restore PATH --to TIME NEW`: copies a log, up to some moment, to a new folder."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -42,7 +40,7 @@ UNITS_S: Final = {"second": 1, "minute": 60, "hour": 3600, "hr": 3600, "day": 86
 PREFIX: Final = names.PREFIX.encode()
 
 #: Gets a restored folder, its moment, the present and whether to shift expiries; returns a sentence for the user.
-ReviewExpiries = Callable[[str, int, int, bool], str]
+type ReviewExpiries = Callable[[str, int, int, bool], str]
 
 
 def parse_time(text: str, now_s: int) -> int:

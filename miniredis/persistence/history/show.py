@@ -1,7 +1,5 @@
 """`miniredis history PATH`, and what it shares with `miniredis restore`."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

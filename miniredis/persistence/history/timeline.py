@@ -5,8 +5,6 @@ previous mark, up to its own.  Commands between any mark and a `begin` may have 
 time is unknown, and those moments are out of reach.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from dataclasses import dataclass

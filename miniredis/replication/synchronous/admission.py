@@ -1,7 +1,5 @@
 """Decides which replicas may synchronise with this server, and learns from their requests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final, Protocol
 

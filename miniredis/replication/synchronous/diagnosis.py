@@ -1,7 +1,5 @@
 """Says why a group does not serve: who is missing, why, who has the newest data, and what an operator can do."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final

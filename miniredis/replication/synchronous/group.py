@@ -50,8 +50,6 @@ and Valkey count for commits and as witnesses, but keep no promise: they are fen
 undo.  If one of them becomes the primary, replication is asynchronous.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Set
 from typing import Final, Protocol
 

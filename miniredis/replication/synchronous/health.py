@@ -5,8 +5,6 @@ certificates and passwords.  So each member makes a *trial* from time to time: t
 connections.  Its own testimony then names the members that it has missed, so that each member learns of every path.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final

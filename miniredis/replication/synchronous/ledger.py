@@ -29,8 +29,6 @@ Since the position of `written`, the server has written everything to its log be
 If only the process has ended and the operating system has the same boot ID, that log is *intact*.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Final

@@ -9,8 +9,6 @@ NEW-ID is the one that it takes if the primary is of another group.  RETURNS is 
 primary where it last was.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

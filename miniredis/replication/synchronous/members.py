@@ -4,9 +4,6 @@ A member is known by the ID in its state file; its address only says where to lo
 (Redis, Valkey) has its address in place of one.
 """
 
-from __future__ import annotations
-
-from miniredis.data_folder.old_formats.state_files import roster_with_author
 import re
 from collections.abc import Mapping, Set
 from dataclasses import dataclass, field, replace
@@ -15,6 +12,7 @@ from random import Random
 from typing import Final
 
 from miniredis.config.config import Config
+from miniredis.data_folder.old_formats.state_files import roster_with_author
 
 ID_PATTERN: Final = rb"[0-9a-f]{16}"
 #: In a cluster, the ID of a member begins with so many digits of its node ID.

@@ -9,8 +9,6 @@ fenced by making it our replica: we do not let it synchronise before we are the 
 there, since the server counts them: it asks a member without an ID for INFO first, and only queues REPLICAOF.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum

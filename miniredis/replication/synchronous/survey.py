@@ -1,7 +1,5 @@
 """Asks the other members for their state, at every address where one may be.  Asking changes nothing there."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final

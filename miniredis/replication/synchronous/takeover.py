@@ -12,8 +12,6 @@ A server that nobody has promoted, such as a former primary after its restart, d
 These are the pre-vote and the leader stickiness of Raft (Ongaro, 2014, sections 9.6 and 4.2.3).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from enum import Enum, auto
 from typing import Final, Protocol
@@ -33,7 +31,7 @@ GRACE_MS: Final = 200
 #: A server that prepares a snapshot for us sends an empty line every second.
 SILENCE_MS: Final = 3000
 
-Answers = dict[bytes, tuple[Peer, Testimony]]
+type Answers = dict[bytes, tuple[Peer, Testimony]]
 
 
 class Phase(Enum):

@@ -6,8 +6,6 @@ offset at which the term began.  Every replica stores that ID and sends it with 
 carry their position too, and no message needs a new field.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from functools import lru_cache

@@ -3,8 +3,6 @@
 A tested program may save a snapshot or wait for replicas, and should not get an error for that.
 """
 
-from __future__ import annotations
-
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode

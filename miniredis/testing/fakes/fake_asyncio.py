@@ -1,7 +1,5 @@
 """`FakeAsyncRedis`: replaces `redis.asyncio.Redis`, and uses a server in memory."""
 
-from __future__ import annotations
-
 import sys
 
 import redis

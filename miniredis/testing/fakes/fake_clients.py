@@ -4,8 +4,6 @@ The client, its pool and its protocol code are those of the library; the socket 
 shortcuts of `miniredis.redis_py`.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from functools import cache

@@ -1,7 +1,5 @@
 """Where a `FakeServer` replies differently from miniredis: its version, its missing disk and its log."""
 
-from __future__ import annotations
-
 import logging
 from functools import cache
 from typing import Final, NamedTuple
@@ -15,7 +13,7 @@ from miniredis.resp.encoder import encode_reply
 from miniredis.resp.replies import EncodedItems, Verbatim
 from miniredis.testing.fakes.diskless import answer_without_disk
 
-Version = tuple[int, ...]
+type Version = tuple[int, ...]
 
 #: Valkey reports the version of Redis from which it was forked.
 REDIS_VERSION_OF_VALKEY: Final = b"7.2.4"

@@ -1,7 +1,5 @@
 """`FakeSentinel`: replaces `redis.Sentinel`; each service is a server in memory."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import redis

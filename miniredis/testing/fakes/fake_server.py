@@ -3,8 +3,6 @@
 It is a `MiniRedis` in memory whose clock runs, so it has `db`, `faults`, `calls` and `fast_forward`.
 """
 
-from __future__ import annotations
-
 import gc
 import threading
 from typing import Any, ClassVar, Final

@@ -9,8 +9,6 @@ is still skipped, unless the test could notice that:
 Keys that would have expired during a skipped wait are deleted.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 import time

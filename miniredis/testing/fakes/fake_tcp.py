@@ -1,7 +1,5 @@
 """`TcpFakeServer`: a server on a TCP port, with the methods of fakeredis's class and `socketserver.TCPServer`."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

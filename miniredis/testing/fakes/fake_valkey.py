@@ -1,7 +1,5 @@
 """`FakeValkey` and `FakeAsyncValkey`: valkey-py's clients with a server in memory."""
 
-from __future__ import annotations
-
 import valkey
 from valkey import asyncio as valkey_asyncio
 from valkey._parsers import _RESP2Parser

@@ -5,8 +5,6 @@ with positions.  A position alone would skip names after a deletion.  So each cu
 page, for as long as the server exists: a scan returns every name that exists throughout, whatever other scans do.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from typing import Any, Final
 

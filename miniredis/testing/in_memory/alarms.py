@@ -4,8 +4,6 @@ They raise an exception in the handler of SIGALRM.  A server behind a socket nev
 the same thread, and would take the exception for a defect of its own: it would swallow it, or stop.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import wraps
 from typing import Final

@@ -1,7 +1,5 @@
 """redis-py's asyncio client without a network: a connection class whose streams are the server itself."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from redis import ConnectionError

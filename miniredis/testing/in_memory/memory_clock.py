@@ -4,8 +4,6 @@ The time moves only on request.  If the clock `runs`, it also follows real time,
 the calls that have become due.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections.abc import Callable
 from operator import attrgetter

@@ -3,8 +3,6 @@
 A real server does that ten times a second, for a limited time.  A test expects the exact result at once.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from miniredis.datatypes.value import Value

@@ -1,7 +1,5 @@
 """A socket for blocking client libraries, connected to a server in memory."""
 
-from __future__ import annotations
-
 import errno
 from typing import Any, ClassVar, Final
 

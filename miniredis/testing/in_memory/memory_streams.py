@@ -5,8 +5,6 @@ written.  A blocking command gets its reply when another task, thread or client 
 the timers of the server.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import types

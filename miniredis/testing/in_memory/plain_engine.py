@@ -3,8 +3,6 @@
 Most tests need no others, and importing the rest (clusters, replication, files, scripts, modules) takes as long again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from random import Random

@@ -1,7 +1,5 @@
 """redis-py connections to a server in memory, without a network."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from redis import ConnectionError

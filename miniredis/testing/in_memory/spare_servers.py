@@ -4,8 +4,6 @@ Only servers that ran nothing but plain data commands and scripts are reused.  I
 tests/testing/test_spare_servers.py compares all attributes of a used server with those of a new one.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import cache
 from random import Random

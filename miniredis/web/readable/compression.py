@@ -1,7 +1,5 @@
 """Decompresses a value, in the formats that Django's backends, RQ and Celery offer."""
 
-from __future__ import annotations
-
 import io
 import re
 import zlib

@@ -8,8 +8,6 @@ The page sends a value that it has read already, so this needs no rights.  `most
 it.  For a preview, as a page has one in each row, less is read.  The last two keys are optional.
 """
 
-from __future__ import annotations
-
 import base64
 import codecs
 import json

@@ -1,7 +1,5 @@
 """Reads MessagePack (spec.md of github.com/msgpack/msgpack), also the beginning of a value that was cut off."""
 
-from __future__ import annotations
-
 import struct
 from contextlib import suppress
 from datetime import datetime, timedelta

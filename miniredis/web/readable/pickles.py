@@ -4,8 +4,6 @@
 pickle is read, because an instruction that says what the items are comes after them.
 """
 
-from __future__ import annotations
-
 import io
 import pickletools
 import re

@@ -3,8 +3,6 @@
 Numbers, texts, bytes and None stand for themselves.  Nothing is hashed, so any value can be a key.
 """
 
-from __future__ import annotations
-
 import io
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass

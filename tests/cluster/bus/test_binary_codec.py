@@ -1,7 +1,5 @@
 """Binary frames of the cluster bus of Redis and Valkey: frames of real nodes, encoding and decoding, invalid frames."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The cluster bus and its service, over connections in memory: real frames, signatures and files."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The line format of the cluster bus: encoding and decoding every message, and refusing invalid lines."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Signed frames: only nodes with the secret can write them, and each frame is accepted once and in order."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.cluster.bus.seal import NotAuthentic, Seal

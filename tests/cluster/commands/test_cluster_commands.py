@@ -1,7 +1,5 @@
 """CLUSTER and related commands; comparisons with real nodes are in tests/oracle."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -3,8 +3,6 @@
 The invariants of migrations are checked after each delivery.
 """
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Both nodes are miniredis, and each treats the other as the foreign server.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.cluster.migration import redis_fetch

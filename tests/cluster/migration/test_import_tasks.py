@@ -1,7 +1,5 @@
 """CLUSTER MIGRATION fetches slots from other nodes; TRIMSLOTS deletes keys of slots that the node does not serve."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.config.config import Config

@@ -1,7 +1,5 @@
 """Connections of MIGRATE: reused while they work, closed when idle or silent."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from twisted.internet.defer import Deferred

@@ -1,7 +1,5 @@
 """MIGRATE between servers in memory: moved keys, locks for writers, and errors."""
 
-from __future__ import annotations
-
 import pytest
 from twisted.internet.defer import Deferred
 

@@ -1,7 +1,5 @@
 """Atomic slot migration between nodes in memory: nothing changes before it is complete, and no write is lost."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.cluster.migration import slot_senders

@@ -1,7 +1,5 @@
 """The target of a migration ends with the data of the source, whatever happens on both sides meanwhile."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

@@ -7,8 +7,6 @@ clients' history must be linearizable.  In the end all nodes agree on one owner,
 This is the profile `handovers` of `make simulate`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from random import Random

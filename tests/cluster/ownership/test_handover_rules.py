@@ -1,7 +1,5 @@
 """Each rule of the handover on one node; the test plays the other shard and the replicas."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Slots move between simulated shards that replicate."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.cluster.ownership.record import Kind

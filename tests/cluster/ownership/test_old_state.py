@@ -1,7 +1,5 @@
 """A late replica, a restored backup, a copied folder or a reset node meets the running cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

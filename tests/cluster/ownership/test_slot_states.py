@@ -1,7 +1,5 @@
 """A primary makes the bus, its record and its keys agree: at a start, in a tick, on an order, and by a census."""
 
-from __future__ import annotations
-
 from collections import Counter
 from enum import IntFlag
 

@@ -1,7 +1,5 @@
 """Nodes in memory form a cluster, detect failures, elect new primaries and fail over on request."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.cluster.protocol.messages import Ping, PingKind

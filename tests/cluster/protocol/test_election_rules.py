@@ -1,7 +1,5 @@
 """The rules of failures, votes and elections at their boundaries.  `make mutants` checks these tests."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace as Stub
 

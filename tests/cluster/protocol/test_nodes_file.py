@@ -1,7 +1,5 @@
 """nodes.conf: saving and loading, files of Redis, and damage that stops the start."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Array commands: the documented examples, errors, and random commands compared with a dict."""
 
-from __future__ import annotations
-
 import gc
 import random
 import tracemalloc

@@ -1,7 +1,5 @@
 """Measures the rows of cost_table.py at two sizes.  As a program it runs under callgrind, for test_costs.py."""
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import json

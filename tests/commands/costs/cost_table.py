@@ -17,8 +17,6 @@ constant or logarithmic time may grow 3 times, anything else 400 times.  It is m
 NIGHTLY=1 ARGS='-k test_costs'` runs it alone.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 The nightly test is meant for the compiled build: several twins in Python have simpler algorithms.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """HIMPORT: the field names are sent once, then only the values of each hash."""
 
-from __future__ import annotations
-
 from commands.conftest import CommandClient, CommandServer
 from commands.recording import Record
 

@@ -1,7 +1,5 @@
 """Path hashes: their commands, and how they reach servers with and without the type."""
 
-from __future__ import annotations
-
 from random import Random
 
 import hiredis

@@ -1,7 +1,5 @@
 """BLESS: keys that are never evicted."""
 
-from __future__ import annotations
-
 from miniredis.keyspace.eviction import Eviction
 
 from commands.conftest import CommandClient, CommandServer

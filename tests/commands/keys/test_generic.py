@@ -1,7 +1,5 @@
 """Commands for keys of any type: replies, replication and events."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.keyspace.database import EXPIRE_HIDE

@@ -1,7 +1,5 @@
 """RM deletes the keys that SCAN would find."""
 
-from __future__ import annotations
-
 import pytest
 
 from dispatch.extreme_writes import SETUP

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply

@@ -1,7 +1,5 @@
 """DUMP and RESTORE in cases that cannot be compared with a real server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """SORT: replies, errors and replication."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.commands.keys.sort import group

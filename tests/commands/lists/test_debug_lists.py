@@ -1,7 +1,5 @@
 """DEBUG subcommands for lists: nodes, compression, and the size from which an element has its own node."""
 
-from __future__ import annotations
-
 import re
 
 from config.building import config_with

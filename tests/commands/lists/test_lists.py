@@ -1,7 +1,5 @@
 """List commands: replies, blocking, replication and events."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """LMOVEM, BLMOVEM, ZMOVE, BZMOVE and ZMOVEMEMBER."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.testing.memory import MemoryServer

@@ -1,7 +1,5 @@
 """Expiry of set members, SUNIONCARD and SDIFFCARD."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.keyspace.database import EXPIRE_HIDE

@@ -1,7 +1,5 @@
 """Sorted set commands: replication, blocking and random members; the oracle tests compare the replies."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """Expiry of the members of sorted sets."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

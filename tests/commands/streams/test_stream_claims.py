@@ -1,7 +1,5 @@
 """XREADGROUP with CLAIM, XNACK, and limits that count the entries of all keys."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

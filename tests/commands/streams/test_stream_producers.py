@@ -1,7 +1,5 @@
 """Messages that producers may send twice: XADD with IDMP and IDMPAUTO, XCFGSET and XIDMPRECORD."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.datatypes.streams.streams import StreamValue

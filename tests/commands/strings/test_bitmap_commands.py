@@ -1,7 +1,5 @@
 """Bitmap commands: replies, replication and events."""
 
-from __future__ import annotations
-
 import pytest
 
 from commands.conftest import CommandClient

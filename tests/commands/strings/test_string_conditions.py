@@ -1,7 +1,5 @@
 """Conditions of SET and DELEX, digests, and INCREX."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.formats.xxh3 import digest_text

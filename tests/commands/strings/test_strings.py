@@ -1,7 +1,5 @@
 """String commands: replies, replication and events."""
 
-from __future__ import annotations
-
 import pytest
 
 from keyspace.counting import counted_anew

@@ -1,7 +1,5 @@
 """The packs of lists in C and in Python, compared with a Python list and with the encoder of listpacks."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from random import Random
 from types import ModuleType

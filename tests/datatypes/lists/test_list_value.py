@@ -1,7 +1,5 @@
 """Lists compared with a Python list."""
 
-from __future__ import annotations
-
 import zlib
 from random import Random
 

@@ -1,7 +1,5 @@
 """Positions as scores, distances and search areas; the expected figures are replies of redis-server."""
 
-from __future__ import annotations
-
 import math
 import random
 

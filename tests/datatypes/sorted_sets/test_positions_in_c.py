@@ -1,7 +1,5 @@
 """Distances in C, which is compiled here, equal those in Python to the last bit."""
 
-from __future__ import annotations
-
 from itertools import product
 from math import inf
 from random import Random

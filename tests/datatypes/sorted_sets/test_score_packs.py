@@ -1,7 +1,5 @@
 """Packs of sorted sets in C, which is compiled here, compared with Python."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import struct

@@ -1,7 +1,5 @@
 """The container of large sorted sets in C, which is compiled here, compared with Python and with the codec."""
 
-from __future__ import annotations
-
 import math
 from random import Random
 

@@ -1,7 +1,5 @@
 """Sorted sets compared with a sorted list, in the packed and in the indexed form."""
 
-from __future__ import annotations
-
 import math
 import random
 from typing import Any

@@ -1,7 +1,5 @@
 """Sorting by number in C, which is compiled here, compared with Python."""
 
-from __future__ import annotations
-
 from types import ModuleType
 
 import pytest

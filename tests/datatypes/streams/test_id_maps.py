@@ -1,7 +1,5 @@
 """The maps of pending entries, in Python and in C, compared with a dict."""
 
-from __future__ import annotations
-
 import tracemalloc
 from random import Random
 

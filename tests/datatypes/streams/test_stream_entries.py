@@ -1,7 +1,5 @@
 """Stream entries written in C, which is compiled here, equal those written in Python."""
 
-from __future__ import annotations
-
 from types import ModuleType
 
 import pytest

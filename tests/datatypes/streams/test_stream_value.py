@@ -1,7 +1,5 @@
 """Streams and consumer groups compared with dicts."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

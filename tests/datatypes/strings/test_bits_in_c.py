@@ -1,7 +1,5 @@
 """Bit and HyperLogLog functions in C, which is compiled here, compared with those in Python."""
 
-from __future__ import annotations
-
 from random import Random
 from types import ModuleType
 

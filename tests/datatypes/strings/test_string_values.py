@@ -1,7 +1,5 @@
 """Encodings of strings, and common subsequences compared with the textbook algorithm."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

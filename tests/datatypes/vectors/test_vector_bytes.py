@@ -1,7 +1,5 @@
 """The functions on vectors outside of an index, in C and in Python."""
 
-from __future__ import annotations
-
 import random
 from array import array
 from math import inf

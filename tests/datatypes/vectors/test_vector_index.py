@@ -1,7 +1,5 @@
 """Vector indexes compared with plain arithmetic, and the C and Python implementations with each other."""
 
-from __future__ import annotations
-
 import random
 import struct
 import sys

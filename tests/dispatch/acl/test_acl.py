@@ -1,7 +1,5 @@
 """ACL users, without a socket: permission checks, changes that apply at once, secrets, limits and the ACL file."""
 
-from __future__ import annotations
-
 import pytest
 
 from config.building import config_with

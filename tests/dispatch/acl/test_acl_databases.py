@@ -1,7 +1,5 @@
 """Users restricted to some databases: which commands are refused; how the rules are shown, saved and changed."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.commands.keys.generic import copy_targets

@@ -1,7 +1,5 @@
 """A user who may do anything with a command's keys passes without the search for each key's flags; others do not."""
 
-from __future__ import annotations
-
 import pytest
 
 

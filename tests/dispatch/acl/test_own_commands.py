@@ -1,7 +1,5 @@
 """Users, limits and renamed commands are for clients: they do not apply to what the server itself runs."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """Which connections a server accepts, and what only clients on its machine may do."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.config.config import Config

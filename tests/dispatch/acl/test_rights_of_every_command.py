@@ -1,7 +1,5 @@
 """No command reaches data that its user may not use."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

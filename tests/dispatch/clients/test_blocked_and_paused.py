@@ -1,7 +1,5 @@
 """Clients that wait: what they are served, and how the statistics count them."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """maxmemory-clients: the clients that use most memory are disconnected first."""
 
-from __future__ import annotations
-
 import pytest
 
 from config.building import config_with

@@ -1,7 +1,5 @@
 """stream-keyspace-events: keyspace events that wait in a stream."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.dispatch.gates import GATE_CLUSTER

@@ -1,7 +1,5 @@
 """EXEC with conditions."""
 
-from __future__ import annotations
-
 import pytest
 
 from commands.conftest import CommandServer

@@ -1,7 +1,5 @@
 """Keyspace events that name the fields of a hash, in the four channels of Redis 8.8."""
 
-from __future__ import annotations
-
 import pytest
 
 from commands.conftest import CommandServer

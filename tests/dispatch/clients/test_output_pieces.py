@@ -1,7 +1,5 @@
 """Output in pieces: small chunks are joined, large ones are sent without a copy."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.dispatch.clients.session import CHUNKS_JOINED, LARGE_CHUNK, Session

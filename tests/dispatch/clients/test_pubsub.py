@@ -1,7 +1,5 @@
 """Channels: which clients receive which messages, in both protocols."""
 
-from __future__ import annotations
-
 
 def test_a_message_reaches_the_subscribers_of_its_channel(server):
     listener, speaker = server.connect(), server.connect()

@@ -1,7 +1,5 @@
 """Watched keys that clients share, and pauses that some clients pass."""
 
-from __future__ import annotations
-
 from miniredis.dispatch.postponing.pause import FOR_SLOT_MIGRATION
 
 

@@ -1,7 +1,5 @@
 """Client-side caching: which invalidations a client receives, and what tracking costs other clients."""
 
-from __future__ import annotations
-
 from config.building import config_with
 from miniredis.testing.memory import MemoryClient, MemoryServer
 

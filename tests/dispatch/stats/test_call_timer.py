@@ -1,7 +1,5 @@
 """Each call is timed alone, without the work that was done before it."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.commands.context import Context

@@ -1,7 +1,5 @@
 """HOTKEYS: the keys that cause most traffic and use most CPU time; nothing is measured while it is off."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.dispatch.stats.hot_keys import HeaviestKeys

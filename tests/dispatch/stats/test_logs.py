@@ -1,7 +1,5 @@
 """The slow log, the latency monitor and its histograms."""
 
-from __future__ import annotations
-
 import pytest
 
 from config.building import config_with

@@ -3,8 +3,6 @@
 It ends with status 0 or by its own kill.  What has gone wrong, also in a forked child, is in the file `failures`.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import itertools
 import logging

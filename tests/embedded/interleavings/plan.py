@@ -1,7 +1,5 @@
 """What a seed chooses for all processes, and what each of them checks."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

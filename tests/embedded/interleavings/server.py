@@ -1,7 +1,5 @@
 """The server of a folder.  If the file `doom` beside the folder has a number, it is killed at that change of a file."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -4,8 +4,6 @@ Python handles a signal when a function begins, and when one in C has returned. 
 functions in `miniredis/embedded`, and the returns from system calls.  A step that a loop repeats counts once.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -5,8 +5,6 @@ waits for sockets: `kqueue` (built on epoll here, with the methods that Twisted 
 SIMULATED_SYNCS names a file that gets a line for each sync.
 """
 
-from __future__ import annotations
-
 import ctypes  # noqa: F401
 import errno
 import fcntl

@@ -1,7 +1,5 @@
 """Bitmap commands compared with Redis and Valkey."""
 
-from __future__ import annotations
-
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """Real servers have no expiry for members of sorted sets and no path hashes: they must take what they can hold."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

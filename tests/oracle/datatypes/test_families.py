@@ -4,8 +4,6 @@ Compared are replies, types, encodings and digests, the keyspace events of each 
 must give the same data on the other server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """Commands for keys of any type, compared with Redis and Valkey."""
 
-from __future__ import annotations
-
 import pytest
 
 from oracle.comparison import Peer

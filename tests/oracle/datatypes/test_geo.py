@@ -1,7 +1,5 @@
 """Geo commands compared with Redis, polygons with Valkey."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Hash commands compared with Redis, and with Valkey for field expiries."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """HyperLogLog values are equal to those of Redis, byte by byte."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """List commands compared with real servers."""
 
-from __future__ import annotations
-
 import pytest
 
 from oracle.comparison import Peer

@@ -3,8 +3,6 @@
 The test runs a fixed number of seeds; `make fuzz` sets MINIREDIS_MIXED_SECONDS and uses new ones.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable

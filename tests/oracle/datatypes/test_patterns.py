@@ -1,7 +1,5 @@
 """Random regular expressions and globs of ARGREP, compared with Redis 8.8."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

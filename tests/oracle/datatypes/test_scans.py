@@ -1,7 +1,5 @@
 """SCAN, HSCAN, SSCAN and ZSCAN with random options, compared with Redis 8.8 regardless of the order."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

@@ -4,8 +4,6 @@ Half of the runs use low encoding limits, so that values change their encoding o
 the digest of all data must be equal, too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 

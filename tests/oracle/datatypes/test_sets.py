@@ -1,7 +1,5 @@
 """Set commands compared with Redis, and with Valkey for newer encodings."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

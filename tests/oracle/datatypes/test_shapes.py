@@ -1,7 +1,5 @@
 """Queries for shapes, flat and spherical, compared with the real search module."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Sorted set commands compared with Redis, and with Valkey for what redis-server 7.0 lacks."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

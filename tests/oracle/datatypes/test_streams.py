@@ -1,7 +1,5 @@
 """Stream commands compared with real servers."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

@@ -1,7 +1,5 @@
 """String commands compared with Redis, and with Valkey for newer commands and options."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """DUMP, RESTORE and DEBUG compared with real servers; payloads are restored in both directions."""
 
-from __future__ import annotations
-
 import pytest
 
 from oracle.comparison import Peer

@@ -3,8 +3,6 @@
 Field expiries are included where the other server supports them.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path

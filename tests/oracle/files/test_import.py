@@ -1,7 +1,5 @@
 """import-mode and rdb-version-check, compared with Valkey."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """The append-only file contains commands with the same effects, in the same order, as that of a real server."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import partial
@@ -14,7 +12,7 @@ from persistence.harness import DiskServer
 from oracle.servers import ServerProcess, redis_server, reference_server, valkey_server
 
 #: A step is a client's number and its command; client 0 never blocks.
-Steps = list[tuple[int, bytes]]
+type Steps = list[tuple[int, bytes]]
 
 WAITED_FOR: dict[str, Steps] = {
     "a transaction": [(1, b"BLPOP l 0"), (0, b"MULTI"), (0, b"RPUSH l a b"), (0, b"INCR n"), (0, b"EXEC")],

@@ -3,8 +3,6 @@
 This file tests the codecs alone; oracle/files/test_dump.py tests the commands.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Files exchanged with real servers in both directions; the digests of all data are equal."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Replies about replication compared with real servers: a primary without replicas, and a replica without a link."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 

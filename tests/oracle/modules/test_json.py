@@ -3,8 +3,6 @@
 `is_mended` leaves out the commands for which that version is wrong; tests/modules/test_json_writes.py has those.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Time series commands compared with RedisTimeSeries."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from random import Random

@@ -1,7 +1,5 @@
 """Filters and sketches compared with RedisBloom: BF.*, CF.*, CMS.*, TOPK.*, TDIGEST.*."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

@@ -1,7 +1,5 @@
 """Vector sets compared with Redis: replies, errors, filters, files, digests."""
 
-from __future__ import annotations
-
 import random
 import re
 from functools import partial

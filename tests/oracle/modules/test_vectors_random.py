@@ -1,7 +1,5 @@
 """Random commands of vector sets compared with Redis 8.8: replies and the digest of all data."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from random import Random

@@ -1,7 +1,5 @@
 """Random aggregations of random documents give the same rows in the same order as the real search module."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """HIGHLIGHT and SUMMARIZE of random texts, compared with the real search module."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

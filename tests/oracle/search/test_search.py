@@ -1,7 +1,5 @@
 """Search commands compared with the real search module: definitions, options, documents, errors."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

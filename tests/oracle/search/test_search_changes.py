@@ -2,8 +2,6 @@
 module.
 """
 
-from __future__ import annotations
-
 import json
 from itertools import groupby
 from random import Random

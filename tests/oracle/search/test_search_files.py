@@ -1,7 +1,5 @@
 """RDB files with search indexes are exchanged with the real search module."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Callable, Iterator
@@ -42,7 +40,7 @@ FT.SUGGET suggestions he WITHPAYLOADS
 """
 INDEXES = ("plain", "full", "vectors", "json", "short")
 
-Call = Callable[..., bytes]
+type Call = Callable[..., bytes]
 
 
 def answers(call: Call) -> list[bytes]:

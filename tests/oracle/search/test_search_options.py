@@ -1,7 +1,5 @@
 """Random schemas with all field options, for hashes and JSON with lists and nulls, in dialects 1 to 3."""
 
-from __future__ import annotations
-
 import json
 from random import Random
 

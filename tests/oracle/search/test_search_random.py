@@ -1,7 +1,5 @@
 """Random queries for random documents give the same totals, orders, scores and contents as the real search module."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

@@ -3,8 +3,6 @@
 The same questions are asked again after updates and after DEBUG RELOAD.
 """
 
-from __future__ import annotations
-
 import re
 from functools import partial
 from random import Random

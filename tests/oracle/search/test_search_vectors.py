@@ -1,7 +1,5 @@
 """Vector queries for random documents give the same documents, distances and errors as the real search module."""
 
-from __future__ import annotations
-
 import re
 import struct
 from random import Random

@@ -1,7 +1,5 @@
 """Suggestions, dictionaries, spelling corrections and synonyms, compared with the real search module."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

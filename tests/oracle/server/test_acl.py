@@ -1,7 +1,5 @@
 """ACL compared with real servers: rules and how they are shown, permissions, and clients that are disconnected."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

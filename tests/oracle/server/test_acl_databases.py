@@ -1,7 +1,5 @@
 """ACL rules for databases, compared with Valkey 9.1, the only server that has them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ Which client is served, from which of its keys, and in which order, must agree. 
 they replace a value of another type, Redis leaves clients waiting (differences.py).
 """
 
-from __future__ import annotations
-
 import re
 from random import Random
 from typing import Final

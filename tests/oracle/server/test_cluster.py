@@ -3,8 +3,6 @@
 Each node is alone and serves all slots.  Node ids, ports and times differ and are masked.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -3,8 +3,6 @@
 Redis is the reference for the commands that it has, Valkey for all others.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest
@@ -51,7 +49,7 @@ DECLARED_OTHERWISE: dict[str, str] = {
     "NO ONE, and the debugger's words, are arguments too": "arity: cluster|replicate script|debug",
 }
 
-Entry = dict[str, object]
+type Entry = dict[str, object]
 
 
 def as_set(reply: object) -> set[object]:

@@ -1,7 +1,5 @@
 """CONFIG compared with real servers: valid values, replies and errors of each directive."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.config.directive import Directive

@@ -1,7 +1,5 @@
 """Configuration files and command lines compared with redis-server: errors at the start, and the resulting values."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The protocol compared with real servers: errors, unknown commands, inline commands, transactions."""
 
-from __future__ import annotations
-
 import pytest
 
 from oracle.comparison import Peer

@@ -1,7 +1,5 @@
 """Keyspace events by class, compared with Redis: messages with each single letter of notify-keyspace-events."""
 
-from __future__ import annotations
-
 import pytest
 
 from oracle.comparison import Peer

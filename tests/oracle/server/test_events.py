@@ -1,7 +1,5 @@
 """Keyspace events of strings, keys, SORT, bitmaps and HyperLogLog, compared with Redis."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

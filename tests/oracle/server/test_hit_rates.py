@@ -1,7 +1,5 @@
 """As a cache under skewed loads, miniredis has the hit rate of Redis 8 with the same number of keys."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """INFO compared with real servers: the same fields in the same sections, and counters that count the same events."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 
@@ -12,7 +10,7 @@ from oracle.ours import our_server
 from oracle.servers import ServerProcess, free_port, redis8_server, valkey_server
 from oracle.wire import Connection
 
-Start = Callable[..., ServerProcess]
+type Start = Callable[..., ServerProcess]
 #: Fields named after a module, a command, an error, a database or a problem.
 OF_SINGLE_THINGS = re.compile(
     r"module_(bf|ReJSON|search|timeseries|vectorset)|(cmdstat|errorstat|latency_percentiles_usec)_.*|(db|problem)\d+"

@@ -1,7 +1,5 @@
 """CLIENT, LATENCY, MEMORY, SLOWLOG, COMMANDLOG and the statistics of INFO, compared with real servers."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

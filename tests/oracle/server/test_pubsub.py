@@ -1,7 +1,5 @@
 """Pub/sub compared with real servers: recipients, counts, commands of subscribers, RESET."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -3,8 +3,6 @@
 The whole reply of a script is compared, so errors have the same text, line and SHA1.
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from random import Random

@@ -1,7 +1,5 @@
 """Replies to unusual, wrong and incomplete commands about the server and its clients."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

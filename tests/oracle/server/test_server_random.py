@@ -1,7 +1,5 @@
 """Random commands about the server, its clients, scripts and channels, compared with Redis 8.8."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 from typing import Final

@@ -4,8 +4,6 @@ That is the idle time or LFU counter of each key, the number of changes, the sta
 MONITOR, keyspace events, and which users may run the call.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Client-side caching compared with real servers: which clients receive which invalidations, when and in which form."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

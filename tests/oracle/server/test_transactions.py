@@ -1,7 +1,5 @@
 """Transactions of several clients compared with real servers: queueing, aborts and replies of EXEC."""
 
-from __future__ import annotations
-
 from oracle.comparison import Peer
 from oracle.templates import Templates
 from oracle.wire import Step, script, steps

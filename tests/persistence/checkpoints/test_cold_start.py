@@ -1,7 +1,5 @@
 """A start that leaves the values on disk: it must be invisible, except in time."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

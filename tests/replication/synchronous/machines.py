@@ -1,7 +1,5 @@
 """Servers with min-sync-replicas on simulated machines, whose disks survive a crash, and clients that wait."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, replace
 from enum import Enum, auto

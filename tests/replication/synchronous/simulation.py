@@ -9,8 +9,6 @@ the faults end, an operator does what the servers' errors say, and within RECOVE
 This is the profile `takeovers` of `make simulate`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """With min-sync-replicas, output waits until replicas have what it reveals."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.dispatch.clients.reply_barrier import UNCONFIRMED

@@ -1,7 +1,5 @@
 """Nobody disturbs a healthy primary, and a group that reports health can fail over."""
 
-from __future__ import annotations
-
 import pytest
 
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, formed, is_settled, isolate, restart

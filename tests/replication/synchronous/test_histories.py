@@ -1,7 +1,5 @@
 """Random runs with min-sync-replicas, see simulation.py, and single elections.  `make system` runs more seeds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

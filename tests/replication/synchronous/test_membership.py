@@ -1,7 +1,5 @@
 """A group follows its operator: members are known by IDs, come and go, and a stuck group says what to do."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -3,8 +3,6 @@
 Servers are letters, and we are "a".  "x" has no ID.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 from types import SimpleNamespace as Stub

@@ -1,7 +1,5 @@
 """With min-sync-replicas, only a server with every acknowledged write becomes the primary."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.replication.synchronous.terms import Position, Reign, position_of

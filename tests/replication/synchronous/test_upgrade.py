@@ -3,8 +3,6 @@
 The folder without_ids has the files of three of its servers after SET k v and SHUTDOWN, with the addresses of world.py.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from replication.synchronous.machines import Client, Files, Server, is_settled

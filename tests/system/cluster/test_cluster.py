@@ -1,7 +1,5 @@
 """Clusters of real processes, managed by redis-cli and used by real clients."""
 
-from __future__ import annotations
-
 import random
 import socket
 import subprocess

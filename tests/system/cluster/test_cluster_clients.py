@@ -1,7 +1,5 @@
 """Cluster clients of other makers, each in an environment of its own: they follow a slot that moves."""
 
-from __future__ import annotations
-
 import subprocess
 from contextlib import AbstractContextManager
 

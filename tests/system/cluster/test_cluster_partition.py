@@ -1,7 +1,5 @@
 """Partitions of a real network: an isolated primary stops in time, the majority goes on, no promised write is lost."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Callable, Iterator

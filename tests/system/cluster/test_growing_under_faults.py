@@ -1,7 +1,5 @@
 """A cluster with min-sync-replicas grows from 3+3 nodes to 4+4 and shrinks back, while nodes are killed and stopped."""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Clusters in which some nodes are miniredis and the others Redis 8 or Valkey 9, managed by redis-cli."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Iterator
 

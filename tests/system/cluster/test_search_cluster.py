@@ -1,7 +1,5 @@
 """Search in clusters of real processes: over TLS, with passwords, with nodes that die."""
 
-from __future__ import annotations
-
 import pytest
 from redis.cluster import RedisCluster
 

@@ -1,7 +1,5 @@
 """Slots move with all their keys between miniredis, Redis 8 and Valkey 9 while clients write."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -4,8 +4,6 @@ Each test waits for what it expects to see, never for time to pass. Whatever the
 error, a blocked resource) fails the test. With MINIREDIS_SCREENSHOTS=FOLDER pictures are written there.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Edits in the console, in a real browser: each applies to what was shown or is refused, and keeps unedited bytes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest
@@ -12,7 +10,7 @@ from oracle.grammar import parse
 from oracle.wire import SocketConnection
 from system.browsers import Browser
 
-Run = Callable[..., object]
+type Run = Callable[..., object]
 REFUSED = "Nothing was changed"
 REMOVE_LAST = "(//button[@aria-label='Remove'])[last()]"
 EDIT_VALUE = "//button[@class='editable' and not(contains(@title, 'expires'))]"

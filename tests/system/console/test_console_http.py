@@ -1,7 +1,5 @@
 """The HTTP ports of a real process: who gets what, under miniredis-server and under twistd."""
 
-from __future__ import annotations
-
 import http.client
 import json
 from urllib.parse import urlencode

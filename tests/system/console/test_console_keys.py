@@ -1,7 +1,5 @@
 """The console on many keys, vectors, long series and a cluster, in a real browser."""
 
-from __future__ import annotations
-
 import base64
 import pickle
 import struct

@@ -1,7 +1,5 @@
 """Configurations that others ship: ours starts with them as they are, and every value in them is what it says."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What deploy/ and the Dockerfile say, done: units checked by systemd, sockets handed over, the image's steps run."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -8,8 +8,6 @@ The page has a network of its own, so that its ports are free.  pip therefore ta
 are there already.
 """
 
-from __future__ import annotations
-
 import os
 import pty
 import shutil

@@ -3,8 +3,6 @@
 cibuildwheel needs Docker, so its two steps are run directly, with the settings that the workflow gives it.
 """
 
-from __future__ import annotations
-
 import os
 import runpy
 import shlex

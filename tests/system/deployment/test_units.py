@@ -1,7 +1,5 @@
 """The units for systemd, tried under the restrictions they ask for: everything the server does must still work."""
 
-from __future__ import annotations
-
 import subprocess
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Kills the server of a database in the middle of a program's work."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

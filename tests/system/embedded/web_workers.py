@@ -1,7 +1,5 @@
 """A web server with two workers, of which one is killed, and then the database's server: no visit is lost."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

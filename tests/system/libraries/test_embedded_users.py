@@ -3,8 +3,6 @@
 The applications are those of examples/application.  The programs in embedded/ use them, and end with "all well".
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The classes that replace fakeredis, with old and new versions of redis-py, and under pytest-asyncio and FastAPI."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """hiredis's reader understands everything we send it."""
 
-from __future__ import annotations
-
 import socket
 
 import hiredis

@@ -1,7 +1,5 @@
 """redis-benchmark's runs end without an error."""
 
-from __future__ import annotations
-
 import csv
 import io
 import subprocess

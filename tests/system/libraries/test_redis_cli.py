@@ -1,7 +1,5 @@
 """redis-cli in every mode that users know, unmodified."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty
@@ -19,7 +17,7 @@ from oracle.servers import ServerProcess
 from oracle.wire import encode
 from system.programs import running
 
-Cli = Callable[..., str]
+type Cli = Callable[..., str]
 pytestmark = pytest.mark.usefixtures("empty")
 
 

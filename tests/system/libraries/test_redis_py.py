@@ -1,7 +1,5 @@
 """redis-py, unmodified, in RESP2 and RESP3, with its C parser and without."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from typing import Any

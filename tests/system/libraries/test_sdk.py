@@ -1,7 +1,5 @@
 """The client of ours against servers of ours and of Redis, in processes of their own."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 from pathlib import Path

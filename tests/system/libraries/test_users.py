@@ -3,8 +3,6 @@
 What one does stands in users/, as a program that ends with "all well" or with what was wrong.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -4,8 +4,6 @@ What was acknowledged must be there after the next start, and all that was seen 
 operations.  MINIREDIS_HISTORY_KILLS sets the number of kills.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time

@@ -1,7 +1,5 @@
 """Redis and Valkey beside the record of having had the data, and beside the checks of a healthy set-up."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

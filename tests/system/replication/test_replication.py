@@ -1,7 +1,5 @@
 """A miniredis beside redis-server and Valkey, on either side of a replication link."""
 
-from __future__ import annotations
-
 import threading
 import time
 

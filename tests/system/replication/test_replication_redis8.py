@@ -1,7 +1,5 @@
 """A miniredis and a Redis 8.8 on the two sides of a link, with the commands and types that both have."""
 
-from __future__ import annotations
-
 import shutil
 from random import Random
 

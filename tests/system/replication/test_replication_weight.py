@@ -1,7 +1,5 @@
 """What replication costs: a million keys to send, and a replica that stands still."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

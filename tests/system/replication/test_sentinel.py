@@ -1,7 +1,5 @@
 """Sentinels of ours and of Redis, watching servers of ours and of Redis, in real processes."""
 
-from __future__ import annotations
-
 import itertools
 import signal
 import subprocess

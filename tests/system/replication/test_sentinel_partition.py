@@ -1,7 +1,5 @@
 """A primary cut off with a client: it is replaced in time, no promised write is lost, and it is put right at once."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 

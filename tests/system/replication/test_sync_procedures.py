@@ -1,7 +1,5 @@
 """The procedures of synchronous groups in docs/replication.rst, with real processes."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import urllib.request

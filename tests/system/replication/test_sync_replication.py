@@ -1,7 +1,5 @@
 """min-sync-replicas with real processes: under partitions and kills, and beside Redis and Valkey."""
 
-from __future__ import annotations
-
 import itertools
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Failovers where every connection is TLS: a cluster's nodes and its bus; sentinels, what they watch and each other."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from contextlib import suppress

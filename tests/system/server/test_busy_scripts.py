@@ -1,7 +1,5 @@
 """Scripts that do not end, over every way to a server: other clients, also new ones, get BUSY and can end them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """CONFIG SET and REWRITE of a live process, beside redis-server's."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -14,7 +14,7 @@ from system.crowds import figure
 from system.nodes import until
 from system.programs import running
 
-Scrape = Callable[[ServerProcess], dict[str, float]]
+type Scrape = Callable[[ServerProcess], dict[str, float]]
 
 
 @pytest.fixture(scope="module")

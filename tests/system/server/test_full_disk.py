@@ -1,7 +1,5 @@
 """A disk that is really full: no acknowledged write is lost, and writes go on within a second of space coming back."""
 
-from __future__ import annotations
-
 import os
 import resource
 import subprocess

@@ -5,8 +5,6 @@ free of defects.  Latencies are rows of the bench, with targets for an idle mach
 (`make soak`) clients come and go for that long, for five minutes at most.
 """
 
-from __future__ import annotations
-
 import os
 import resource
 import signal
@@ -53,7 +51,7 @@ CHURN_S = min(300.0, SOAK_SECONDS)
 LIMIT = 64 << 20
 MESSAGE = b"x" * 16384
 
-Serve = Callable[..., "Served"]
+type Serve = Callable[..., Served]
 
 
 class Served:

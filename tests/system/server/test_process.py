@@ -1,7 +1,5 @@
 """The process itself: how it starts, what it says, how it ends."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Search indexes outlive the process: with a snapshot, with a log in either form, and on a replica."""
 
-from __future__ import annotations
-
 import pytest
 
 from oracle.servers import ServerProcess

@@ -7,8 +7,6 @@ a replica that is cut off and comes back.  At the end the replica has the primar
 starts from the log.
 """
 
-from __future__ import annotations
-
 import ssl
 import threading
 import time

@@ -4,8 +4,6 @@
 process does.  The mix has all types, 64-bit numbers, and keys that live long enough for a checkpoint to write them.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import time

@@ -1,7 +1,5 @@
 """TLS between real processes: clients of others, redis-server on either side of replication, a cluster, a sentinel."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """arq: jobs of asyncio's, which it takes by WATCH and MULTI; one for later and one that is tried again."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -1,7 +1,5 @@
 """celery with redis as broker and backend: tasks, a chord, a retry and one for later, by a worker's process."""
 
-from __future__ import annotations
-
 import os
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """channels-redis: both of its layers carry messages to a channel, to a group and to those of another process."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from typing import Any

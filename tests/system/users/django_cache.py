@@ -1,7 +1,5 @@
 """django-redis as Django's cache: values, times, counting, patterns and locks."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

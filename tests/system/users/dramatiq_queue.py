@@ -1,7 +1,5 @@
 """dramatiq with its redis broker, which is one Lua script, and its results: a message, a group, one for later."""
 
-from __future__ import annotations
-
 import os
 import time
 

@@ -1,7 +1,5 @@
 """huey: tasks through its consumer's process: results, priorities, one for later, and one that is locked."""
 
-from __future__ import annotations
-
 import os
 import time
 

@@ -1,7 +1,5 @@
 """limits: its windows, each a Lua script of its own, let through what fits and no more."""
 
-from __future__ import annotations
-
 import os
 import time
 

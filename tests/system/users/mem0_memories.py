@@ -3,8 +3,6 @@
 # The classes of the package are unknown where it is not installed.
 # mypy: disable-error-code="misc, call-arg, operator, attr-defined, no-untyped-call"
 
-from __future__ import annotations
-
 import os
 from datetime import datetime
 

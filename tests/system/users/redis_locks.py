@@ -1,7 +1,5 @@
 """redis-py's Lock, blocking and of asyncio: many who want it, one whose time is over, one who asks for more time."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

@@ -3,8 +3,6 @@
 # The classes of the package are unknown where it is not installed.
 # mypy: disable-error-code="misc, call-arg, operator, attr-defined"
 
-from __future__ import annotations
-
 import os
 
 os.environ["REDIS_OM_URL"] = os.environ["URL"]

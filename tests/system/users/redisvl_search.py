@@ -1,7 +1,5 @@
 """redisvl: indexes over hashes and JSON with vectors, the semantic cache and the history of messages."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

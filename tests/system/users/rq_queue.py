@@ -1,7 +1,5 @@
 """rq: jobs through a queue and a worker's process, with a failure, a job that waits for another and one for later."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """walrus: containers, its rate limit, lock, cache, completion and a consumer group's stream."""
 
-from __future__ import annotations
-
 import os
 
 import redis

@@ -1,7 +1,5 @@
 """A worker's process beside the program that gives it work."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

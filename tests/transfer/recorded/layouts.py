@@ -3,8 +3,6 @@
 As a program it prints layouts.txt; see test_recorded.py.
 """
 
-from __future__ import annotations
-
 import io
 import textwrap
 from random import Random

@@ -3,8 +3,6 @@
 As a program it prints searches.jsonl, which also depends on the columns of tables.py; see test_recorded.py.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -3,8 +3,6 @@
 As a program it prints tables.jsonl; see test_recorded.py.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import json
@@ -73,7 +71,7 @@ COLUMNS = [
     Column("mood", "list", "calm, warm|dark, cold", is_ambiguous=True),
     Column("description", "prose", "Manages our projects in Tokyo=project|Designs boots for the winter=boot"),
 ]
-Rows = list[list[str]]
+type Rows = list[list[str]]
 
 
 def marked(rows: Rows, mark: str) -> Rows:

@@ -3,8 +3,6 @@
 As a program it prints transfers.json; see test_recorded.py.
 """
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

@@ -1,7 +1,5 @@
 """The fixture `run` starts programs in consoles of their own, as a user would, and kills what is left of them."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

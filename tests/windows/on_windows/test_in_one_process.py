@@ -1,7 +1,5 @@
 """Test servers, stored files and the modules in C on Windows."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """The programs on Windows, as real processes."""
 
-from __future__ import annotations
-
 import _socket
 import socket
 import ssl
@@ -24,7 +22,7 @@ from windows.on_windows.conftest import Program, until
 from oracle.servers import free_port
 from oracle.wire import SocketConnection
 
-Run = Callable[..., Program]
+type Run = Callable[..., Program]
 #: More than twice what Python's select takes on Windows.
 CLIENTS = 1100
 

@@ -1,7 +1,5 @@
 """Makes whole values of pages, for a server that loads segments as commands and keeps all data in memory."""
 
-from __future__ import annotations
-
 from miniredis.datatypes.paging.queues import Queue
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.segments.pages.heads import FoundPages, RunPatch

@@ -11,8 +11,6 @@
 A head does not change once it is complete, and it keeps its pages alive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final, cast
 
@@ -42,7 +40,7 @@ from miniredis.keyspace.segments.pages.pending_index import load_index
 from miniredis.keyspace.segments.segment import WHOLE_VALUE
 
 #: (key, value, commands) -> the value after these commands.
-RunPatch = Callable[[bytes, object, list[list[bytes]]], object]
+type RunPatch = Callable[[bytes, object, list[list[bytes]]], object]
 SOME_BLOCKS: Final = b"p"
 STREAM_IDS: Final = b"x"
 #: From this size on, the page with the groups of a stream is read in pieces.

@@ -1,7 +1,5 @@
 """Where each page of a server is: not yet written, in a segment, or also in the cache."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from contextlib import suppress

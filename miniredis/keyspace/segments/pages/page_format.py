@@ -13,8 +13,6 @@ Pages have segments of their own, which belong to no database.  In the text of s
 two hashes.  For Redis and Valkey, lua/pages.lua makes values of them, and deletes both hashes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, cast
 

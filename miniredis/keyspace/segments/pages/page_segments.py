@@ -1,7 +1,5 @@
 """The segments that hold pages.  They need no deletions: a page counts only if a head lists it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from miniredis.datatypes.streams.pending_pages import PENDING

@@ -4,8 +4,6 @@ A list or a stream gets pages for the blocks that it has in memory, and for long
 Any other value gets one page, and then patches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, cast
 

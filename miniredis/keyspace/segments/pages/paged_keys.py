@@ -6,8 +6,6 @@ A key that stays pending is written whole.  So is a key whose patches have reach
 each load runs them.  The room that patches take on disk has one bound for all keys (persistence/checkpoints/policy.py).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.datatypes.records import ColdValue

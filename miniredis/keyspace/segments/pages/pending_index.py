@@ -7,8 +7,6 @@ It has three arrays in RESP for each group that has such pages:
     for each page: its number; the bits of its rows that are gone
 """
 
-from __future__ import annotations
-
 from miniredis.datatypes.streams.cold_pending import ColdPending, PendingRange
 from miniredis.datatypes.streams.pending_pages import PendingStub
 from miniredis.datatypes.streams.streams import StreamValue

@@ -3,8 +3,6 @@
 It encodes nothing, so a checkpoint can do it at its moment.  The pages stay in memory until they are written.
 """
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from miniredis.datatypes.paging.queues import Queue

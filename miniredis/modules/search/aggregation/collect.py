@@ -1,7 +1,5 @@
 """REDUCE COLLECT: returns the rows of each group, or some of their fields."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """WITHCOUNT: count all rows of an aggregation before the first one is returned."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from miniredis.modules.search.aggregation.steps import Filter, Limit, Step

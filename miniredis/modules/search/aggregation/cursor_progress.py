@@ -6,8 +6,6 @@ further pass over the newer documents returns only such keys.  Those that it doe
 deleted, match no more, or have moved to another shard.
 """
 
-from __future__ import annotations
-
 from miniredis.modules.search.index.doc_table import Document, RemovalListener
 
 

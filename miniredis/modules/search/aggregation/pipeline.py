@@ -8,8 +8,6 @@ The finished rows are in `pipeline.rows`.  A pipeline is no generator: a cursor 
 says how many rows are wanted.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

@@ -6,8 +6,6 @@ All numbers are kept and sorted in runs.  `number_at` selects from the runs with
 (Hoare, 1961).  So the result is exact; that of RediSearch is an estimate.
 """
 
-from __future__ import annotations
-
 import math
 from array import array
 from bisect import bisect_left, bisect_right

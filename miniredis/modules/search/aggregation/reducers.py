@@ -4,8 +4,6 @@ A reducer keeps one state for each group, by group number.  `take` receives a ba
 row.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from itertools import islice

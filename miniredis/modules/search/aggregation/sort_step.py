@@ -1,7 +1,5 @@
 """The steps of an aggregation that put rows in order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from operator import itemgetter

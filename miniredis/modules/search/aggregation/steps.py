@@ -4,8 +4,6 @@ Most steps return their result for a batch at once.  Those that need all rows fi
 return theirs in batches after the end of the input.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice, zip_longest
 from typing import Final, cast

@@ -4,8 +4,6 @@ The order follows from its hash tables and hash function (FNV-1a), so clients th
 64-bit numbers are stored in two halves: compiled code computes faster with those.
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Convert the values of rows for replies between shards, and back."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.modules.search.base.columns import Row
@@ -9,7 +7,7 @@ from miniredis.modules.search.base.values import NULL, Null, Record
 from miniredis.resp.replies import MapReply
 
 #: Joins a value and the form in which replies show it.
-WithDisplay = Callable[[object, bytes], object]
+type WithDisplay = Callable[[object, bytes], object]
 
 
 def to_wire(value: object) -> object:

@@ -10,8 +10,6 @@ table of Open Chinese Convert (https://github.com/BYVoid/OpenCC) from opencc-dat
 The dictionary is loaded when Chinese is first used, which holds up all clients once, for about 0.3 s.
 """
 
-from __future__ import annotations
-
 import re
 import string
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Find the terms of a document's texts: words, stems, synonym groups and sounds."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.analysis.phonetic import shared_phonetic

@@ -1,7 +1,5 @@
 """English words that have a role in grammar but name no topic, and that are not among the default stopwords."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

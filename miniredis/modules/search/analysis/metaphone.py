@@ -5,8 +5,6 @@ its pattern matches.  The alternate code is left out, since indexes do not use i
 No library for it has wheels for all supported versions of Python.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Phonetic codes: equal terms for words that are pronounced alike."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.analysis.metaphone import Metaphone

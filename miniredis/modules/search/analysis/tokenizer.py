@@ -4,8 +4,6 @@ Blanks and ASCII punctuation except `_` separate words; a backslash escapes the 
 removed, so a line break does not separate words.  Letters become lower case.
 """
 
-from __future__ import annotations
-
 import re
 from importlib import import_module
 from typing import Any, Final

@@ -6,8 +6,6 @@ equal forms are one word, and accents are often left out.  So these *parts* of t
 and their forms without accents, apart from the other terms.  Only plain texts look them up.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from typing import Final

@@ -1,7 +1,5 @@
 """The nodes of a query tree: each is a condition for documents."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Final
 

@@ -1,12 +1,10 @@
 """The columns of an aggregation's rows, in the order in which results show them."""
 
-from __future__ import annotations
-
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 
 #: A row: one value for each column; None if the document lacks it.
-Row = list[object]
+type Row = list[object]
 
 
 class Columns:

@@ -3,8 +3,6 @@
 This module is not compiled: mypyc does not support subclasses of bytes and float.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

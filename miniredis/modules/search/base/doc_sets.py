@@ -1,7 +1,5 @@
 """Sets of documents as arrays with one element for each document number."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Callable
 from typing import Final

@@ -4,8 +4,6 @@ The texts are those of Redis 8.10.  Only the error for an unknown index also has
 clients look for them.  Errors that have no code in Redis 8 have none here.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Final
 

@@ -5,8 +5,6 @@ references to the parts of an object before it drops the object, so that only on
 anything else refers to, such as the index or a reply, is neither changed nor entered.
 """
 
-from __future__ import annotations
-
 from gc import get_referents
 from sys import getrefcount
 from typing import Any, Final

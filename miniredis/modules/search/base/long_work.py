@@ -8,8 +8,6 @@ Two rules let a long query be freed in steps (incremental_free.py):
 - Large results are attributes, not local variables, which are all freed at once when the generator ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 type Steps = Iterator[None]

@@ -3,8 +3,6 @@
 Indexes add them up while they change: measuring would mean visiting every object.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

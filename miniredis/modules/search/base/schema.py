@@ -1,7 +1,5 @@
 """The schema of an index: which documents it covers, and how their fields are indexed."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Final
 from zlib import crc32

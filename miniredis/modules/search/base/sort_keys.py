@@ -1,7 +1,5 @@
 """Sort keys for row values of all types, in both directions."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from miniredis.modules.search.base.values import Null, Record, long_integer

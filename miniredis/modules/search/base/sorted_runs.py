@@ -1,7 +1,5 @@
 """Sort many items without one long call: in short runs, which are merged while they are read."""
 
-from __future__ import annotations
-
 import heapq
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """A dictionary that grows without long pauses: a plain one copies all its entries whenever it is full."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain
 from typing import Any, Final

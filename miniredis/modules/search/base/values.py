@@ -3,8 +3,6 @@
 A value is a float, bytes, a list of values or `NULL`; None means that the document lacks it.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Iterators that combine others: unions, and intersections with a limit on the distance between words."""
 
-from __future__ import annotations
-
 import heapq
 import math
 from array import array

@@ -3,8 +3,6 @@
 Words need none: their postings are read while the iterator moves.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left
 from typing import Final

@@ -5,8 +5,6 @@ individual rank learning methods" (2009).  A document scores 1 / (60 + rank) in 
 WINDOW ranks count.  LINEAR adds the weighted scores instead.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.base.long_work import Steps

@@ -8,8 +8,6 @@ An iterator that passes many documents without finding a match stops when the `B
 a number before which nothing matches, and `current` differs from it; the caller refills the budget and goes on there.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from typing import Final
 

@@ -6,8 +6,6 @@ then moved only to documents of which more is wanted, such as the distance betwe
 few kinds of iterators that have no plan, the iterators find all matches.
 """
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections.abc import Callable

@@ -9,8 +9,6 @@ Callers that work in steps use `next_in_step`, which returns None also when the 
 tells whether there are more.  A document holds its key but no field values: those are read from the keyspace.
 """
 
-from __future__ import annotations
-
 from array import array
 from operator import itemgetter
 from typing import Final

@@ -1,7 +1,5 @@
 """The options of a query besides its text: scorer, slop, and limits for affixes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.modules.search.base.ast import ALL_FIELDS

@@ -7,8 +7,6 @@ retrieval based on measuring the divergence from randomness" (2002).  Departure:
 mean, since the whole mean overrates the words of lists and program code.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

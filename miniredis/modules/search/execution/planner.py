@@ -1,7 +1,5 @@
 """Turn a query tree into iterators over an index."""
 
-from __future__ import annotations
-
 from math import isnan
 from typing import Final
 

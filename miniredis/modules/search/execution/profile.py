@@ -1,7 +1,5 @@
 """FT.PROFILE: the number of documents and the time of each part of a query."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.modules.search.base.ast import Affix, Fuzzy, GeoRadius, Keys, Node, Pattern, Range, Tags, VectorQuery

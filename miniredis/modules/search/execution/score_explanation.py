@@ -1,7 +1,5 @@
 """Write the formulas of scoring.py as text, for EXPLAINSCORE."""
 
-from __future__ import annotations
-
 from miniredis.modules.search.execution.combined_iterators import CombinedIterator, TermSetIterator
 from miniredis.modules.search.execution.iterators import (
     DocIterator,
@@ -14,7 +12,7 @@ from miniredis.modules.search.execution.word_forms import FormsIterator
 from miniredis.modules.search.index.doc_table import Document
 
 #: A text, or a list of a text and its parts.
-Explanation = object
+type Explanation = object
 
 
 def _scaling(similarity: ScaledBm25, plain: float, score: float) -> bytes:

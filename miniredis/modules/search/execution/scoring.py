@@ -11,8 +11,6 @@ formulas and their order of operations are those of RediSearch, so that scores a
 both.  score_explanation.py writes the formulas as text, for EXPLAINSCORE.
 """
 
-from __future__ import annotations
-
 import math
 from enum import Enum
 from struct import Struct

@@ -4,8 +4,6 @@ Found words with fewer than eight other words in between form one fragment; stop
 a fragment is measured in characters, six for a word, and starts and ends at whole words.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Final

@@ -1,7 +1,5 @@
 """FT.SUGADD and FT.SUGGET: texts with scores, found by their prefix, also with one typing error."""
 
-from __future__ import annotations
-
 import heapq
 import math
 from bisect import bisect_left, bisect_right, insort

@@ -1,7 +1,5 @@
 """Find the terms that an affix, a pattern or a fuzzy word of a query expands to."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.analysis.tokenizer import lower_case

@@ -1,7 +1,5 @@
 """Keep the top k matches of a query in order."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from enum import Enum, auto

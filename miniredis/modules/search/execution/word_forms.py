@@ -3,8 +3,6 @@
 native/search/matching.h repeats `FormIterator.frequency` and `FormsIterator.frequency`.
 """
 
-from __future__ import annotations
-
 from miniredis.modules.search.execution.combined_iterators import UnionIterator
 from miniredis.modules.search.execution.iterators import Budget, TermIterator
 from miniredis.modules.search.execution.scoring import Similarity

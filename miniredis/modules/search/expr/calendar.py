@@ -4,8 +4,6 @@
 repeat.  Its strftime and strptime do not fit: they depend on the locale and the system, and differ from those of glibc.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from datetime import date as civil_date

@@ -1,7 +1,5 @@
 """FILTER of FT.CREATE: an expression over a document's fields decides whether the document is indexed."""
 
-from __future__ import annotations
-
 from miniredis.modules.search.base.columns import Columns
 from miniredis.modules.search.base.values import is_true
 from miniredis.modules.search.expr.nodes import Expression, Logic, Operation, Operations

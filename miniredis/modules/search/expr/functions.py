@@ -1,7 +1,5 @@
 """The functions of expressions, by name."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Final

@@ -1,7 +1,5 @@
 """The nodes of an expression tree; each computes its value from a row."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Final

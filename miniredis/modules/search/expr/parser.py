@@ -5,8 +5,6 @@ Operators from the highest precedence to the lowest, as in Redis 8: `^`, `* / %`
 it follows an operand: `-2^2` is 4, and so is `5-1`.
 """
 
-from __future__ import annotations
-
 import re
 from enum import Enum, auto
 from typing import Final

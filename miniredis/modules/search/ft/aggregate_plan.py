@@ -1,7 +1,5 @@
 """Turn the parsed steps of FT.AGGREGATE into pipeline steps: assigns columns to properties."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

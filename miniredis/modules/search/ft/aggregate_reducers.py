@@ -1,7 +1,5 @@
 """Parse the arguments of REDUCE into reducers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final
@@ -42,7 +40,7 @@ PLAIN: Final[dict[bytes, Callable[[], Reducer]]] = {
 }
 
 #: Returns the column of a property, or raises an error reply.
-Find = Callable[[bytes], int]
+type Find = Callable[[bytes], int]
 #: The highest third argument of QUANTILE; it has no effect here.
 MAX_RESOLUTION: Final = 1000
 

@@ -1,7 +1,5 @@
 """Parse the arguments of FT.AGGREGATE into steps; aggregate_plan.py looks up their properties."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

@@ -1,7 +1,5 @@
 """FT.AGGREGATE and FT.CURSOR: run aggregations in time slices; a cursor returns the rows in parts."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The indexes and dictionaries of one server, by name or alias.  indexer.py keeps the indexes up to date."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Write all index definitions as commands, for an AOF without RDB data and for nodes that join a cluster."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.base.schema import (

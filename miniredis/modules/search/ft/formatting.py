@@ -1,7 +1,5 @@
 """Format numbers and short texts for the replies of FT.* commands."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.resp.replies import Status

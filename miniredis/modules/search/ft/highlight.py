@@ -1,7 +1,5 @@
 """HIGHLIGHT and SUMMARIZE of FT.SEARCH: parse their options, and apply them to the fields of a document."""
 
-from __future__ import annotations
-
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
 from miniredis.modules.search.analysis.word_parts import bare_terms, parts_of, without_accents

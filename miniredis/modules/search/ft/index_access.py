@@ -4,8 +4,6 @@ Commands get their indexes and cursors only from here.  An index reveals the con
 needs read access to all keys with its prefixes; deleting the documents needs write access too.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

@@ -10,8 +10,6 @@ more, it runs without a break and delays all clients, as in Redis.
 Active expiry waits for the end of a query if a document of its index has expired meanwhile.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.commands.context import Context

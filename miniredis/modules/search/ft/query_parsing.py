@@ -1,7 +1,5 @@
 """Parse the texts of queries.  A query with a long text is parsed in steps, before it is opened."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

@@ -3,8 +3,6 @@
 Only definitions are saved.  The indexes are filled once the keys are loaded, from their own files or anew.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Parse the options of FT.SEARCH."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

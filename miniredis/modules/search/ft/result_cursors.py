@@ -1,7 +1,5 @@
 """The cursors of WITHCURSOR: clients read results in parts, and idle cursors are deleted."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from twisted.internet.defer import Deferred

@@ -3,8 +3,6 @@
 This module is compiled: it may run for each document of an index.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue

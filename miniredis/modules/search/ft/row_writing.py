@@ -3,8 +3,6 @@
 This module is compiled: there may be a row for each document of an index.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.json.text import parse

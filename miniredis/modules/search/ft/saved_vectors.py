@@ -1,7 +1,5 @@
 """The options of a vector field in RDB files, in the format of RediSearch."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Run long queries in time slices, so that other clients are served in between."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from enum import Enum, auto
 from functools import partial

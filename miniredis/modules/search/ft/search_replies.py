@@ -1,7 +1,5 @@
 """Build the reply of FT.SEARCH from the matches of this server or of all shards of a cluster."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from mypy_extensions import mypyc_attr

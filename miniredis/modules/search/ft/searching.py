@@ -1,7 +1,5 @@
 """FT.SEARCH: run a query in time slices, rank its matches, and return the best ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, cast
 

@@ -1,7 +1,5 @@
 """Read the fields of hashes and JSON documents for indexes and replies."""
 
-from __future__ import annotations
-
 import struct
 from array import array
 from typing import Final

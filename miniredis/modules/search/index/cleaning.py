@@ -1,7 +1,5 @@
 """Remove the postings of deleted documents in steps; documents may be added and deleted in between."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Parse the arguments of FT.CREATE and FT.ALTER."""
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Shows search indexes to defragmentation; app/reclaiming/defrag_walks.py says what a root is."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from miniredis.datatypes.table import Table

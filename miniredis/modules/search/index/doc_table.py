@@ -1,7 +1,5 @@
 """The documents of an index: their keys and numbers, and data for scoring and sorting."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections.abc import Iterator
@@ -16,7 +14,7 @@ from miniredis.modules.search.index.packed import items_of
 from miniredis.resp.numbers import parse_int64
 
 #: The value of a SORTABLE field; None if it is missing, `NULL` for a JSON array that begins with null.
-SortValue = float | bytes | Null | None
+type SortValue = float | bytes | Null | None
 
 PAGE: Final = 1024
 _NO_VALUES: Final[tuple[SortValue, ...]] = ()

@@ -5,8 +5,6 @@ well-known text for GEOSHAPE, the blob for VECTOR, or a view of it in its hash. 
 and lists of several values; null is an empty list, since the field is not missing.
 """
 
-from __future__ import annotations
-
 import math
 
 from miniredis.datatypes.sorted_sets.geo import is_position, score_of
@@ -24,7 +22,7 @@ class AfterNull:
         self.values = values
 
 
-Value = bytes | memoryview | float | list[bytes] | list[float] | AfterNull | None
+type Value = bytes | memoryview | float | list[bytes] | list[float] | AfterNull | None
 
 
 class CannotIndex(Exception):

@@ -1,7 +1,5 @@
 """How often a word occurs in any of its forms.  Postings count only single terms, so queries count this and keep it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 #: The size at which the cache of an index drops its rarer half: those words are the quickest to count again.

@@ -9,8 +9,6 @@ Levenshtein automata" (2002).  Departure: no automaton is built.  Its state is a
 Swapping two letters counts as two edits.  `alike` in native/search/terms.c is the same in C.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable
 from typing import Final

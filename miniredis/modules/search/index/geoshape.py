@@ -5,8 +5,6 @@ circles: both shapes are projected from the centre of the globe onto the plane t
 such sides are straight lines.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from importlib import import_module

@@ -4,8 +4,6 @@ A term belongs to the texts, their parts or one tag field.  It has an ID while i
 IDs of its terms (a forward index), so that the document frequencies are right as soon as it is deleted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, Protocol, cast
 

@@ -4,8 +4,6 @@ A client cannot create such an index without its library.  One that comes from a
 far as it can: refusing it would keep the server from loading any data.
 """
 
-from __future__ import annotations
-
 from miniredis.modules.search.analysis.tokenizer import has_stemmers
 from miniredis.modules.search.base.schema import Field, FieldType
 from miniredis.modules.search.index.geoshape import has_shapely

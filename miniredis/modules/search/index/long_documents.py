@@ -1,7 +1,5 @@
 """Index one long document in steps, so that other clients are served in between."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Final

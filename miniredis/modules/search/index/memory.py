@@ -1,7 +1,5 @@
 """The memory of search: running totals for used_memory and maxmemory, and estimates for FT.INFO."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.modules.search.base.object_sizes import (

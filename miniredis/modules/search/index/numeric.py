@@ -5,8 +5,6 @@ pairs of deleted documents stay until `clean_block` removes them.  A query may r
 get more pairs, but lose none.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from typing import Any, Final

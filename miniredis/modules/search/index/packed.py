@@ -3,8 +3,6 @@
 Numbers are in the order of bytes of this machine: a file from another kind of machine is not used.
 """
 
-from __future__ import annotations
-
 from array import array
 from itertools import accumulate
 from typing import Any

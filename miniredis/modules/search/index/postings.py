@@ -7,8 +7,6 @@ the document still exists.
 The details of a posting are one byte string: frequency, field mask and positions.
 """
 
-from __future__ import annotations
-
 import sys
 from array import array
 from bisect import bisect_left

@@ -10,8 +10,6 @@ those that were complete before the first record: all their postings were writte
 The postings of other documents are loaded like those of deleted ones.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterator
 from typing import Final

@@ -4,8 +4,6 @@ In a cluster an index has the documents of all stored keys, also the copies of a
 a handover changes no index, only the slots that queries leave out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

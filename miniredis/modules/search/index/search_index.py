@@ -1,7 +1,5 @@
 """The in-memory index of one definition: adds and removes documents in the structures of their fields."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

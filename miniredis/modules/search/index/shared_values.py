@@ -1,7 +1,5 @@
 """Caches that give equal small values of all indexes one object, which saves memory and cache misses."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.analysis.tokenizer import forget_stems

@@ -1,7 +1,5 @@
 """The sorted terms of an index: finds terms by prefix, suffix, infix, pattern or edit distance."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The terms of all texts of an index, or the tags of one field, each with its postings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from miniredis.modules.search.index.lexicon import Lexicon

@@ -1,7 +1,5 @@
 """A vector field: its vectors in the index type that the schema chooses."""
 
-from __future__ import annotations
-
 import math
 import struct
 from array import array

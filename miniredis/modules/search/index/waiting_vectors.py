@@ -1,7 +1,5 @@
 """The vectors that wait for the links of a saved graph while the server starts."""
 
-from __future__ import annotations
-
 from array import array
 from typing import cast
 

@@ -1,7 +1,5 @@
 """Attributes of query nodes, options of vector queries, and circles."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.base.ast import GeoRadius, Node, PlainText, VectorQuery

@@ -1,7 +1,5 @@
 """Query expansion: adds stems, synonyms and phonetic codes to the words of a query."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.analysis.phonetic import shared_phonetic

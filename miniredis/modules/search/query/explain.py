@@ -1,7 +1,5 @@
 """A query tree as text, as FT.EXPLAIN shows it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Split a query into tokens, read them one by one, and report syntax errors."""
 
-from __future__ import annotations
-
 import re
 from enum import Enum, auto
 from typing import Final

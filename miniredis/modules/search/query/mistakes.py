@@ -3,8 +3,6 @@
 Each message begins as that of Redis 8, and ends with the remedy.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.base.errors import Code, search_error

@@ -10,8 +10,6 @@ dialect 2 on, so is a condition that does not fit the schema (mistakes.py).  In 
 only a warning, since one query may serve indexes with different fields.  Under a negation it is always an error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import Final
 
@@ -62,7 +60,7 @@ BELONGING: Final = (TokenKind.AFFIX, TokenKind.NUMBER, TokenKind.PARAMETER, Toke
 #: Tokens that can be a fuzzy word; several of them can form one tag.
 TAG_WORDS: Final = (TokenKind.WORD, TokenKind.NUMBER, TokenKind.PARAMETER, TokenKind.QUOTED)
 #: A generator that parses one part of a query and returns its node; None if there is none.
-Parsing = Generator[None, None, Node | None]
+type Parsing = Generator[None, None, Node | None]
 
 
 def _field_type(condition: Node) -> FieldType:

@@ -3,8 +3,6 @@
 All words with one stem become one `Forms` node.  Its weight is the number of these words.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Phonetic codes are the primary codes of Double Metaphone."""
 
-from __future__ import annotations
-
 from hashlib import sha256
 from itertools import product
 

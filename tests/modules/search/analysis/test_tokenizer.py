@@ -1,7 +1,5 @@
 """Splitting text into words: separators, escapes, letters, stems."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.modules.search.analysis.tokenizer import split_words, stemmer_for

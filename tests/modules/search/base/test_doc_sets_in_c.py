@@ -1,7 +1,5 @@
 """The functions for sets of documents give the same results in C as in Python."""
 
-from __future__ import annotations
-
 from array import array
 from random import Random
 

@@ -1,7 +1,5 @@
 """The matches that C finds are those that iterators find one by one, with the same scores and order."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Each scorer follows its formula."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from random import Random

@@ -1,7 +1,5 @@
 """Queries run in steps of limited work, whatever they look for, and find the same documents as without steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 

@@ -1,7 +1,5 @@
 """Suggestions whose beginning is similar to a prefix."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Selecting the best of many matches: a few are kept in a short list, many in sorted runs."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

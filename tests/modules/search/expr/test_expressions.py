@@ -1,7 +1,5 @@
 """The expressions of aggregations: operators, functions, missing values and error messages."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

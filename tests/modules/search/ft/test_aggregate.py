@@ -1,7 +1,5 @@
 """FT.AGGREGATE and FT.CURSOR on a server: rows, cursors with their idle time, and slices of long queries."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 The allowed errors follow from the papers of the algorithms, not from what another server replies.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import Counter

@@ -1,7 +1,5 @@
 """The policy ADHOC_BF compares all vectors that pass the filter, however poor the graph is."""
 
-from __future__ import annotations
-
 from random import Random
 from struct import pack
 

@@ -1,7 +1,5 @@
 """Queries find no keys and fields that have expired, also before the server has deleted them."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.keyspace.database import EXPIRE_IGNORE
@@ -9,7 +7,7 @@ from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.search.ft.test_search_values import lines
 from modules.servers import call, serving
 
-Served = tuple[MemoryServer, MemoryClient]
+type Served = tuple[MemoryServer, MemoryClient]
 
 
 @pytest.fixture

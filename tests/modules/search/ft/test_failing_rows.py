@@ -1,7 +1,5 @@
 """With `search-on-timeout fail`, an aggregation never ends early without an error."""
 
-from __future__ import annotations
-
 import pytest
 
 from modules.searching_cluster import SearchingCluster

@@ -1,7 +1,5 @@
 """Aggregations with their steps in any order have the same rows in a cluster as on a single server."""
 
-from __future__ import annotations
-
 import json
 import os
 from random import Random

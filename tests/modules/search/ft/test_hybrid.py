@@ -1,7 +1,5 @@
 """FT.HYBRID: one ranking from a text search and a vector search."""
 
-from __future__ import annotations
-
 import re
 import struct
 from dataclasses import dataclass

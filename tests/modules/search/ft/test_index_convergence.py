@@ -1,7 +1,5 @@
 """All primaries end with the same indexes, aliases, synonyms and dictionaries."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

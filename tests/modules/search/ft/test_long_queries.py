@@ -1,7 +1,5 @@
 """Queries with thousands of words are parsed in steps, and reply as short ones do."""
 
-from __future__ import annotations
-
 import gc
 
 import pytest

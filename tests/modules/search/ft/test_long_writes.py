@@ -1,7 +1,5 @@
 """Long documents are indexed in steps; whoever asks the index finds all documents as they are now."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """A library that only some indexes need never keeps a server from loading its data."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A mistake in a query gets an error with its remedy, not a plausible answer."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

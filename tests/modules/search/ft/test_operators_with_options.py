@@ -4,8 +4,6 @@ The expected matches come from a model that reads each document word by word.  T
 checked against the classes of the query tree and the declarations of the commands, so a new one needs an entry here.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import shlex
@@ -67,7 +65,7 @@ class Rules:
 
 
 #: The positions of the words by which a document matches; None if it does not.
-Model = Callable[[int, Rules], list[int] | None]
+type Model = Callable[[int, Rules], list[int] | None]
 
 
 @dataclass(frozen=True)

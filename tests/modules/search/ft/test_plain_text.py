@@ -1,7 +1,5 @@
 """`($q)=>{$plain: true}` finds the documents for any text that people type, and scores a word and its forms as one."""
 
-from __future__ import annotations
-
 import math
 from random import Random
 from typing import Any

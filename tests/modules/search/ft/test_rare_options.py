@@ -1,7 +1,5 @@
 """Rarely used options and settings of search, and the errors that Redis 8 has for them."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.testing.memory import MemoryClient

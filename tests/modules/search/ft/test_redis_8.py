@@ -1,7 +1,5 @@
 """What Redis 8's search has beyond RediSearch 2.10, with which the oracle's tests compare."""
 
-from __future__ import annotations
-
 import math
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An index gives complete answers from the first search after its documents were loaded."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -35,7 +33,7 @@ QUESTIONS = {
     "FT.SPELLCHECK i hallo FULLSCOREINFO": rb":100\r\n",
     "FT.INFO i": rb"num_docs\r\n\W(3\r\n)?100\r\n",
 }
-Start = Callable[..., DiskServer]
+type Start = Callable[..., DiskServer]
 
 
 def fill(client: MemoryClient) -> None:

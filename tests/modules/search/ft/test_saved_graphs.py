@@ -1,7 +1,5 @@
 """A start uses the saved links of graphs, but only for vectors that the keys still have."""
 
-from __future__ import annotations
-
 import struct
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A start uses the saved indexes, but only for documents that the keys still have; replies are those of a rebuild."""
 
-from __future__ import annotations
-
 import json
 import struct
 from collections.abc import Callable

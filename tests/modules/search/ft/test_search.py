@@ -1,7 +1,5 @@
 """FT.* on a server: indexes are updated by every write, and queries get the replies of RediSearch."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

@@ -1,7 +1,5 @@
 """FT.* in a cluster: every node replies for all shards, as a single server with all documents would."""
 
-from __future__ import annotations
-
 import re
 from ast import literal_eval
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A query in a cluster counts each document once, whatever moves or fails meanwhile, or says that it cannot."""
 
-from __future__ import annotations
-
 import re
 from struct import pack
 

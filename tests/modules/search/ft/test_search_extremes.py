@@ -1,7 +1,5 @@
 """No argument of a search or vector-set command, and no damaged index definition, causes an internal error."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

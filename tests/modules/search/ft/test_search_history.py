@@ -1,7 +1,5 @@
 """The replies of an index depend on its present documents alone, not on the writes that led to them."""
 
-from __future__ import annotations
-
 import struct
 from random import Random
 

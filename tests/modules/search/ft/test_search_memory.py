@@ -1,7 +1,5 @@
 """Indexes, dictionaries, suggestions and cursors count toward used_memory with about their size, and give it back."""
 
-from __future__ import annotations
-
 import gc
 import tracemalloc
 from collections.abc import Iterator

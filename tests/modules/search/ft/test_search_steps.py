@@ -1,7 +1,5 @@
 """Long searches and aggregations consist of short steps: a step executes a limited number of lines."""
 
-from __future__ import annotations
-
 import gc
 import struct
 import sys

@@ -1,7 +1,5 @@
 """Values as applications store them keep their digits, types and bytes in searches, on one server and in a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

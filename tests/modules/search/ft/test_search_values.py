@@ -1,7 +1,5 @@
 """Values that searches sort by, return and score: JSON nulls, letters with several spellings, coordinates."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.testing.memory import MemoryClient

@@ -1,7 +1,5 @@
 """Other parts of search: filters and temporary indexes, synonyms, suggestions, dictionaries, spelling corrections."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.testing.memory import MemoryClient

@@ -3,8 +3,6 @@
 A case has a title and commands.  After `=>` stands a regular expression that must occur in the `repr` of the reply.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

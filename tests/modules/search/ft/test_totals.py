@@ -3,8 +3,6 @@
 Redis 8 writes it after the first row in RESP2, and after the last row in RESP3.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

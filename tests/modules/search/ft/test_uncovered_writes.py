@@ -1,7 +1,5 @@
 """Writes of keys that no index covers cost almost nothing more, and the others still reach their indexes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from random import Random

@@ -1,7 +1,5 @@
 """Nulls, booleans, arrays, long integers and missing values on their ways through searches and aggregations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

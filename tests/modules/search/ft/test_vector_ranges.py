@@ -1,7 +1,5 @@
 """Vector ranges inside other clauses: a document has the distances of those that take part in its match."""
 
-from __future__ import annotations
-
 import re
 from struct import pack
 

@@ -1,7 +1,5 @@
 """The cache of the counts of words."""
 
-from __future__ import annotations
-
 from miniredis.modules.search.index.form_counts import MAX_COUNTS, FormCount, FormCounts
 
 

@@ -1,7 +1,5 @@
 """The index of shapes, with blocks of a tree, while documents are added and removed."""
 
-from __future__ import annotations
-
 import pytest
 
 from miniredis.modules.search.base.ast import Relation

@@ -1,7 +1,5 @@
 """Texts get the same terms and postings in C as in Python."""
 
-from __future__ import annotations
-
 from random import Random
 from types import ModuleType
 

@@ -1,7 +1,5 @@
 """A long document that is indexed in steps gives the same index as one that is indexed at once."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

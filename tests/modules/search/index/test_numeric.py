@@ -1,7 +1,5 @@
 """The numeric index gives the same results as a plain list."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

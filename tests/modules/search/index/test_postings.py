@@ -1,7 +1,5 @@
 """Postings in Python and in C give the same results as a plain list: seeking, fields, cleaning."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from random import Random
 

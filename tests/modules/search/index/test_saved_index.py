@@ -1,7 +1,5 @@
 """The records of an index give the same index again, in C and in Python, even if it changes while they are made."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from random import Random
 

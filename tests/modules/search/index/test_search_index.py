@@ -1,7 +1,5 @@
 """An index gives the same results as a plain list while documents are added, changed and removed."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

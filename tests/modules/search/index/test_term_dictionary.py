@@ -1,7 +1,5 @@
 """Terms with a prefix, a suffix or an infix, terms that match a pattern, and similar terms."""
 
-from __future__ import annotations
-
 from functools import cache
 from random import Random
 

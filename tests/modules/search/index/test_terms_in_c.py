@@ -1,7 +1,5 @@
 """native/search/terms.c finds the same terms as the Python functions."""
 
-from __future__ import annotations
-
 from random import Random
 from types import ModuleType
 

@@ -1,7 +1,5 @@
 """Searching vector fields step by step."""
 
-from __future__ import annotations
-
 import struct
 from random import Random
 

@@ -1,7 +1,5 @@
 """Parsing queries: their trees as FT.EXPLAIN shows them, and syntax errors."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

@@ -1,7 +1,5 @@
 """FT.AGGREGATE and FT.CURSOR."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

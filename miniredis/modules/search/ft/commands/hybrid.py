@@ -1,7 +1,5 @@
 """FT.HYBRID: a text search and a vector search, merged into one ranking."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """The two searches of FT.HYBRID, by text and by vector, on this server or on all shards of a cluster."""
 
-from __future__ import annotations
-
 from operator import itemgetter
 from typing import Any, Final
 

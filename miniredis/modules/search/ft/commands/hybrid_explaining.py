@@ -1,7 +1,5 @@
 """EXPLAINSCORE of FT.HYBRID: explain how the score of a document was merged from both searches."""
 
-from __future__ import annotations
-
 from miniredis.modules.search.execution.fusion import BranchHit, FusedHit, Fusion
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
 

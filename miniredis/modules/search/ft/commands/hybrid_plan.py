@@ -3,8 +3,6 @@
 As in Redis, every LOAD comes first, wherever it stands in the command.  Without LOAD a row has `__key` and `__score`.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

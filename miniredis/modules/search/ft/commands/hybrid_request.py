@@ -4,8 +4,6 @@ The errors are those of Redis 8.10.  Some forms that it refuses are accepted, be
 versions took them: names without `@`, a vector in place of a parameter, DIALECT and other options of FT.AGGREGATE.
 """
 
-from __future__ import annotations
-
 from math import isnan
 from typing import Final
 

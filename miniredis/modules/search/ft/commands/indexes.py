@@ -3,8 +3,6 @@
 This file has the commands that create, change and name indexes; queries.py has those that query them.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

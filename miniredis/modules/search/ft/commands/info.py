@@ -1,7 +1,5 @@
 """FT.INFO: the definition, statistics and errors of an index."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.modules.search.base.schema import VAMANA, Definition, Field, FieldType

@@ -1,7 +1,5 @@
 """Commands of RediSearch 1, which stored documents itself.  They work on hashes now."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from miniredis.commands.context import Context

@@ -1,7 +1,5 @@
 """FT.PROFILE: run a query and add a profile to its reply."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """The commands that query an index."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.cluster.cluster import Cluster

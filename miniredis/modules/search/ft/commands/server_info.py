@@ -1,7 +1,5 @@
 """The sections of INFO on search, with the fields of Redis 8 that have a meaning here."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from functools import partial
@@ -15,7 +13,7 @@ from miniredis.modules.search.ft.commands.info import MEGABYTE
 from miniredis.modules.search.ft.request import DIALECTS
 from miniredis.modules.search_directives import INFO_WITHOUT_INDEXES
 
-Fields = list[tuple[str, object]]
+type Fields = list[tuple[str, object]]
 
 QUERIES: Final = (b"ft.search", b"ft.aggregate", b"ft.hybrid", b"ft.profile")
 CURSOR_READ: Final = b"ft.cursor|read"

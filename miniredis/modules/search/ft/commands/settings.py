@@ -1,7 +1,5 @@
 """FT.CONFIG: the older names of the search directives; CONFIG has them too."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

@@ -1,7 +1,5 @@
 """Commands that nodes of a cluster send each other: they run a search command on one node's documents only."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

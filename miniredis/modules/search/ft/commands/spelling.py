@@ -1,7 +1,5 @@
 """FT.SPELLCHECK: suggest corrections for the words of a query, in steps."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

@@ -1,7 +1,5 @@
 """FT.SUGADD, FT.SUGGET, FT.SUGDEL and FT.SUGLEN: suggestions for a prefix, stored in a key."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from decimal import ROUND_HALF_UP, Decimal
 from typing import ClassVar, Final

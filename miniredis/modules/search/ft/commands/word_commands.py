@@ -1,7 +1,5 @@
 """Synonyms of an index, and dictionaries."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.analysis.tokenizer import lower_case

@@ -5,8 +5,6 @@ first one that needs the rows of all shards run on the shards only.  That step r
 and once to merge the results.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.commands.context import Context

@@ -1,7 +1,5 @@
 """Run commands on all shards of a cluster and merge the reply of each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -33,7 +31,7 @@ from miniredis.resp.reply_parser import ReplyParser
 VERSION: Final = b"VERSION"
 
 #: Merges replies: (context, request, own reply, RESP3 replies of all shards) -> reply.
-Merge = Callable[[Context, list[bytes], object, list[object]], object]
+type Merge = Callable[[Context, list[bytes], object, list[object]], object]
 
 
 def on_all_primaries(code: CommandCode) -> CommandCode:

@@ -4,8 +4,6 @@ A primary compares its versions with another's after each change of its own, and
 or taken over.  It sends the items that differ, and the other node merges them (versions.py).
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

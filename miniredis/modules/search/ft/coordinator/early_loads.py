@@ -6,8 +6,6 @@ shard sends the overwritten values too, and the merging node works with those un
 They travel in the hidden column of the document, as `[place, value, ...]` for each LOAD.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from miniredis.modules.search.aggregation.steps import Step

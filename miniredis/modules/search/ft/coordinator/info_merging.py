@@ -1,7 +1,5 @@
 """FT.INFO in a cluster: merge the statistics of all shards."""
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Requests to one other node, each on a connection of its own: changes of definitions, and their versions."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.cluster.cluster import Cluster

@@ -1,7 +1,5 @@
 """Limits the queries on a node of a cluster to the slots that it answers for."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

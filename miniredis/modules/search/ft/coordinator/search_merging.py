@@ -1,7 +1,5 @@
 """FT.SEARCH in a cluster: each shard returns its top matches, and the node that the client asked merges them."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterator
 from functools import partial

@@ -1,7 +1,5 @@
 """Read the rows of all shards of a cluster in parts: shard after shard, with one part of each requested ahead."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

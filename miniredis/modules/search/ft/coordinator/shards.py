@@ -3,8 +3,6 @@
 Outside a cluster, and on a node that has all slots, no other node is needed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 
@@ -27,7 +25,7 @@ from miniredis.resp.errors import ReplyError
 LACKS_INDEX: Final = (NO_DEFINITIONS, index_not_found(b"").code())
 
 #: Runs the request of a shard on this node.
-Here = Callable[[Context, list[bytes]], object]
+type Here = Callable[[Context, list[bytes]], object]
 
 
 class Shards:

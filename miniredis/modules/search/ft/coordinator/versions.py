@@ -7,8 +7,6 @@ merging is their union.  An item that has a version but does not exist was delet
 Versions are notes (formats/notes.py): replicas and files have them with the definitions.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.cluster.cluster import Cluster
@@ -28,7 +26,7 @@ FIRST_VERSION: Final = 1
 MAX_DELETED: Final = 10_000
 
 #: The content of an item; the first word of a row says what it is.  No rows: the item does not exist.
-Rows = list[tuple[bytes, ...]]
+type Rows = list[tuple[bytes, ...]]
 OPTIONS: Final = b"options"
 FIELD: Final = b"field"
 SYNONYM: Final = b"synonym"

@@ -6,8 +6,6 @@ While the server starts, the vectors of a field with a saved graph wait outside 
 they get their saved links, and the others are inserted.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from typing import Final

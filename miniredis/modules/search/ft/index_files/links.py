@@ -7,8 +7,6 @@ Neither vectors nor keys are saved: a node stands for a present vector with the 
 from the keys, however old the links are.  Numbers have the byte order of the machine; with another, no digest matches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Makes a graph from the saved links (links.py) and the present vectors."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterable
 from typing import Final

@@ -6,8 +6,6 @@ While the server starts, an index with records in the file follows no writes.  W
 the indexer compares the digest of each document with its key.  So the file may be of any age.
 """
 
-from __future__ import annotations
-
 import sys
 import unicodedata
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ meanwhile, so they first index again the keys whose time has come.  They do the 
 failed to deliver, and get an error while it still fails.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue

@@ -8,8 +8,6 @@ client's last write left one, or many keys.
 Others wait only behind a write to the same key, whose sender may have given it up.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 

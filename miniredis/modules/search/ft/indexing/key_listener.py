@@ -1,7 +1,5 @@
 """Report changes of keys to the indexes, before the next command runs."""
 
-from __future__ import annotations
-
 from miniredis.commands.context import Client
 from miniredis.dispatch.sinks import WriteListener
 from miniredis.keyspace.write_record import ChangeKind, WriteRecord

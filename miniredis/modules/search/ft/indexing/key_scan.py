@@ -1,7 +1,5 @@
 """A pass over the existing keys, to index them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from miniredis.datatypes.table import Table
