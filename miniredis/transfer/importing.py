@@ -274,7 +274,7 @@ class Import:
         self._repeated_prefix = 0
         if not (options.key or options.append or options.row_keys):
             self._find_whole_keys()
-        self._indexes = indexes_at(database, self._prefix) if database else []
+        self._indexes = indexes_at(database, self._prefix, notes) if database else []
         self._named = read_index(database, self._index.encode()) if database and self._index else None
         self._shaper = Shaper(self._is_json(), options.stored_as is not None, notes)
         covering = [

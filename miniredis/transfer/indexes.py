@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from miniredis.transfer.database import Database, ErrorReply
 from miniredis.transfer.records import Number, Record
+from miniredis.transfer.report import Notes
 
 #: The codes of `struct` for the types of vectors.  BFLOAT16 is the upper half of FLOAT32.
 VECTOR_CODES: Final = {"FLOAT16": "e", "BFLOAT16": "f", "FLOAT32": "f", "FLOAT64": "d", "INT8": "b", "UINT8": "B"}
@@ -294,8 +295,10 @@ def scanned_index(database: Database, name: bytes) -> Index | None:
     return index
 
 
-def indexes_at(database: Database, prefix: bytes) -> list[Index]:
+def indexes_at(database: Database, prefix: bytes, notes: Notes | None = None) -> list[Index]:
     """The indexes that may contain keys with this prefix; none for a server or a user without search."""
     names = database.call("FT._LIST")
+    if notes is not None and isinstance(names, ErrorReply) and names.startswith("NOPERM"):
+        notes.add("This user cannot see indexes, so their fields are not followed; that needs +ft._list +ft.info.")
     found = (read_index(database, name) for name in ([] if isinstance(names, ErrorReply) else sorted(names)))
     return [index for index in found if index is not None and index.overlaps(prefix)]

@@ -17,6 +17,7 @@ from miniredis.dispatch.failed_writes import DEFECT, NO_MEMORY
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.formats.aof import encode_command
+from miniredis.formats.dialects import Dialect
 from miniredis.modules.api import Module, ModuleServer
 from miniredis.replication.stream import PrimaryStream
 from miniredis.resp.errors import ReplyError
@@ -122,7 +123,8 @@ def test_a_command_that_is_refused_halfway_does_not_stop_a_replica(pair: Pair) -
     pair.call("JSON.SET k $ [1,1e308]")
     assert pair.call("JSON.NUMMULTBY k $[*] 10").startswith(b"-")
     assert pair.difference() == "" and pair.stream.failed_commands == 0
-    # Earlier releases kept the changes before the error, and sent the command itself.
+    # By the earlier rules, the changes before the error stay, and the command itself is sent.
+    pair.stream.session.dialect = Dialect.EARLIER
     pair.stream.feed(encode_command(b"JSON.NUMMULTBY k $[*] 10".split()))
     pair.stream.proceed(1)
     assert not pair.stream.failure and pair.stream.failed_commands == 0

@@ -216,6 +216,14 @@ def test_a_file_without_ids_replaces_its_own_records_each_night(desk):
     assert [each["amount"] for each in desk.hashes().values()] == ["7"] * 4
 
 
+@pytest.mark.parametrize("rights", [[], ["+ft._list", "+ft.info"]])
+def test_a_user_who_cannot_see_indexes_is_told_the_rights(desk, rights):
+    desk.client.execute_command("ACL", "SETUSER", "web", "on", ">secret", "~*", "+@read", "+@write", *rights)
+    desk.address = f"web:secret@{desk.address}"
+    assert desk.load("id,name\n1,ann\n") == 0
+    assert ("+ft._list +ft.info" in desk.output) == (not rights)
+
+
 def test_replace_works_without_scripts_and_keeps_a_key_whose_value_is_refused(desk):
     desk.client.execute_command("ACL", "SETUSER", "plain", "on", ">secret", "~*", "+@all", "-@scripting")
     desk.address = f"plain:secret@{desk.address}"
