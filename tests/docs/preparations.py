@@ -48,6 +48,7 @@ NOT_RUN = {
     ("development.rst", '"""STRREV."""'): "test_recipe.py runs it",
     ("development.rst", "def test_strrev_reverses_a_string(client):"): "test_recipe.py runs it",
     ("development.rst", "$ make simulate SEEDS=1-200"): "takes minutes; tests/system/test_simulations.py runs seeds",
+    ("development.rst", '$ git commit -am "Release 0.10.0"'): "publishes a release",
     ("manual.rst", "$ python3 -m venv /opt/miniredis"): "changes the machine; test_units.py starts the units",
     (
         "manual.rst",

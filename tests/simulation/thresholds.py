@@ -102,7 +102,7 @@ EXCUSED = {
         keyspace.segments.key_list.* keyspace.segments.segment.LOCATION keyspace.usage.* commands.declaration.*
         commands.field_arguments.* commands.streams.* commands.strings.string_conditions.* dispatch.clients.clients.*
         dispatch.clients.client_limits.PUBSUB scripting.structs.* cluster.bus.* persistence.log_state.END_BYTES
-        persistence.start_files.HEAD_BYTES persistence.aof_log._LAST_MARK_BYTES""",
+        persistence.start_files.HEAD_BYTES persistence.aof_log._LAST_MARK_BYTES *.TESTIMONY_WORDS""",
     "They are Redis's, and decide an encoding or a reply, which the oracles compare.": """datatypes.item_packs.*
         datatypes.lists.list_blocks.* datatypes.strings.strings.* datatypes.arrays.* formats.codecs.list_codec.*
         formats.rdb_primitives.INTEGER_TEXT_LIMIT formats.rdb_primitives.COMPRESS_FROM keyspace.eviction.POOL
