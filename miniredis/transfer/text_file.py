@@ -10,7 +10,7 @@ from typing import IO, Final
 
 from miniredis.transfer.files import other_format
 from miniredis.transfer.records import KEY_COLUMN
-from miniredis.transfer.report import TransferError
+from miniredis.transfer.report import TransferError, shown
 
 BLOCK_BYTES: Final = 4096
 #: The blocks from which the encoding is found; chardet reads no more.
@@ -18,7 +18,9 @@ SAMPLE_BLOCKS: Final = 48
 #: What spreadsheets in Western Europe and the Americas write unless UTF-8 is chosen.
 WESTERN: Final = "Windows-1252"
 #: Another code page must lead by this factor: with few accents, chardet often takes Western names for Baltic ones.
-WESTERN_WEIGHT: Final = 2
+WESTERN_WEIGHT: Final = 3
+#: Below this confidence chardet has taken Spanish capitals for Arabic, so the user must choose.
+SURE: Final = 0.1
 _WORD: Final = re.compile(r'[^ \t\r\n,;|"]+')
 _MARKUP: Final = re.compile(r"\s*<(\?xml|!doctype|!--|[a-z][\w:.-]*(\s[^<>]*)?>\s*(<|\Z))", re.IGNORECASE)
 
@@ -46,13 +48,19 @@ def _encoding_of(data: IO[bytes]) -> str:
         return "utf-8"
     import chardet  # its models take time and memory, and most files do not need them
 
+    if may_be_utf_8:  # numbers and plain words would drown the evidence
+        sample = b" ".join(dict.fromkeys(word for word in re.split(rb"[\0-/;]", sample) if not word.isascii()))
     found = chardet.detect_all(
         sample, ignore_threshold=True, encoding_era=chardet.EncodingEra.MODERN_WEB, prefer_superset=True
     )
     best = max(found, key=lambda each: each["confidence"] * (WESTERN_WEIGHT if each["encoding"] == WESTERN else 1))
-    if best["encoding"] is None:
+    if (encoding := best["encoding"]) is None:
         raise other_format("not text")
-    return best["encoding"]
+    for word in sample.split() if best["confidence"] < SURE else []:
+        if (western := word.decode(WESTERN, "replace")) != (other := word.decode(encoding, "replace")):
+            readings = f"{shown(western)} in {WESTERN}, or {shown(other)} in {encoding}"
+            raise TransferError(f"the file is not UTF-8, and has {readings}; name the right one with --encoding")
+    return WESTERN if best["confidence"] < SURE else encoding
 
 
 class TextFile:

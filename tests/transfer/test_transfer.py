@@ -56,9 +56,9 @@ def test_every_form_of_a_table_gives_the_same_hashes(desk, content):
     ("text", "encoding", "told"),
     [
         ("Zoë Adams", "cp1252", "Windows-1252, as in 'Zoë'; --encoding"),
-        ("Kraków Gdańsk Wrocław Łódź", "cp1250", "Windows-1250"),
+        ("Michał Wiśniewski Świętokrzyskie żółć może być już dzień", "cp1250", "Windows-1250"),
         ("Иван Петров", "cp1251", "Windows-1251"),
-        ("山田 太郎", "shift_jis", "CP932"),
+        ("東京都の山田さんがこれを買いました", "shift_jis", "CP932"),
         ("é", "utf-8", ""),
         ("\x1b$B$3$s\x1b(B", "utf-8", ""),
     ],
@@ -97,6 +97,11 @@ def test_rows_that_are_not_data_are_named_by_their_lines(desk):
         (gzip.compress(CLEAN.encode(), mtime=0)[:-9], "compressed file is damaged"),
         ("id,name\n1,Köln\n".encode() + "2,Genève\n".encode("cp1252"), "line 3 is not in the encoding utf-8"),
         ("id,name\n1,Genève à Noël\n".encode("cp1252") + "2,Köln\n".encode(), "line 3 is not in the encoding Windows"),
+        ("id,name\n1,Łęczyca\n".encode("cp1250"), "'£êczyca' in Windows-1252, or 'Łęczyca' in Windows-1250; name"),
+        (
+            "id,name\n1,JOSÉ MUÑOZ CÓRDOBA MARÍA PÉREZ LEÓN GARCÍA LÓPEZ\n".encode("cp1252"),
+            "'JOSÉ' in Windows-1252, or",
+        ),
         ("id,site\n1,a,x\n2,b,y\n", "more cells than the 2 columns"),
         ("", "no rows"),
         ('<?xml version="1.0"?>\n<a>1,2</a>\n<a>3,4</a>', "is XML"),
