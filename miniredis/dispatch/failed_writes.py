@@ -12,6 +12,8 @@ the answer where a repair cannot be trusted:
   code has a `try`, which costs nothing until it catches.
 - An allocation has failed anywhere in a server with a log or replicas.  That can leave a table or a value half updated,
   even in a read, and a repair would need more memory.
+- The disk fails to give a value that a repair needs.  A rewrite would wait for that disk too, while the log got later
+  writes that build on the missing one.
 """
 
 from typing import Final
@@ -19,6 +21,7 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import MODULE, NOSCRIPT, WRITE, Command
 from miniredis.commands.keys.serialization import replay_as_restore
+from miniredis.datatypes.table import UnavailableValue
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.calls import Call, Place
@@ -164,6 +167,9 @@ class FailedWrites:
             fitting = [self._replay_key(ctx, database, key) for database, key in places]
             is_complete = len(declared) > 0 and all(fitting)
         except Exception as defect:
+            if isinstance(defect, UnavailableValue) and ctx.effects.replaying:
+                ctx.effects.panic(defect)
+                return places
             self._log.defect("a value cannot be saved after its command failed", defect)
         if not is_complete and ctx.effects.replaying and not ctx.client.is_replaying:
             self.resynchronise(f"{command.full_name.decode()} {reason}")

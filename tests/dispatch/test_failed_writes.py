@@ -12,6 +12,7 @@ from dispatch.extreme_writes import SETUP, Calls, Words
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import WRITE, CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
+from miniredis.datatypes.table import UnavailableValue
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.failed_writes import DEFECT, NO_MEMORY
 from miniredis.dispatch.log_buffer import LogBuffer
@@ -257,6 +258,18 @@ def test_all_data_is_sent_again_if_the_keys_cannot_describe_the_change(reason: s
     pair.add_command(code, **({"keys": ""} if reason == "no keys" else {}))
     pair.call("BREAK k")
     assert pair.resyncs == 1
+
+
+@pytest.mark.interpreted
+def test_a_failed_command_whose_value_the_disk_does_not_give_ends_the_server(pair: Pair) -> None:
+    def unavailable(value: object) -> None:
+        raise UnavailableValue(b"ERR the value cannot be read")
+
+    reasons: list[str] = []
+    pair.primary.engine.process.on_fatal = reasons.append
+    pair.primary.engine.keyspace.values.codec = unavailable
+    pair.add_command(failing_after(pair, "RPUSH k a", KeyError()))
+    assert pair.call("BREAK k") == b"" and reasons == [DEFECT] and pair.resyncs == 0 and pair._log.is_empty()
 
 
 def test_a_change_that_was_not_logged_leads_to_a_full_sync_and_a_rewrite(tmp_path: Path) -> None:
