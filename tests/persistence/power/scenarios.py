@@ -377,6 +377,7 @@ def folder_backup(run: Run) -> None:
         backups.poll()
     assert not run.server.client().run("DEL missing").startswith(b"-")
     demand(outcome == [""])
+    run.disk.sync_folder(str(run.root))  # as `new_backup` does, which has made the folder
     run.promise_data("copy", appendonly="no")
     run.promise_file("copy/.miniredis/settings.json", b"databases")
 
