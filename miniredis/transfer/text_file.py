@@ -59,7 +59,7 @@ def _encoding_of(data: IO[bytes]) -> str:
     for word in sample.split() if best["confidence"] < SURE else []:
         if (western := word.decode(WESTERN, "replace")) != (other := word.decode(encoding, "replace")):
             readings = f"{shown(western)} in {WESTERN}, or {shown(other)} in {encoding}"
-            raise TransferError(f"the file is not UTF-8, and has {readings}; name the right one with --encoding")
+            raise TransferError(f"the file is not UTF-8, and has {readings}; name its encoding with --encoding")
     return WESTERN if best["confidence"] < SURE else encoding
 
 
