@@ -46,7 +46,7 @@ class Client:
         self.is_own = client_id == 0
         #: Its commands are replayed, from the primary or the AOF: they do not repeat checks that were made there.
         self.is_replaying = False
-        #: Whose rules the commands follow that it replays.
+        #: The dialect of the commands that this client replays from a log or a primary.
         self.dialect = Dialect.OWN
         #: It is another node of the cluster, which sends the keys of slots and their changes.
         self.takes_slots = False

@@ -102,7 +102,8 @@ class Greeting(NamedTuple):
     console_secret: str = ""
     #: The port for that console; 0 for any port.
     console_port: int = 0
-    #: Whether the process has handed out `db.worker_url`.  Only a server of the previous release needs to know.
+    #: Whether the process has handed out `db.worker_url`.  A running server of the previous release reads this field,
+    #: and guesses which clients are workers while it is False.
     has_workers: bool = False
     #: Why the process is not served.  Only `decode` sets it.
     refusal: str = ""
@@ -127,7 +128,7 @@ class Welcome(NamedTuple):
     tcp_port: int = 0
     tcp_secret: str = ""
     console_port: int = 0
-    #: Always True.  A process of the previous release reads it before it hands out `db.worker_url`.
+    #: Always True.  A process of the previous release would otherwise replace this server for `db.worker_url`.
     knows_workers: bool = True
     #: Says which files of a closed folder have got other names.  Only the first greeting with `overrides` gets it.
     renaming: str = ""

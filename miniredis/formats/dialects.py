@@ -1,4 +1,4 @@
-"""Whose rules the commands of a log or a primary follow.  Only a few writes of modules differ between them.
+"""The dialects of logs and replication streams.  A few writes of modules have another result in each dialect.
 
 miniredis logs each write in a form that means the same in its own dialect and in the earlier one, since a replica may
 follow either.  So the earlier dialect is the choice for commands of an unknown writer.

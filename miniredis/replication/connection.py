@@ -125,7 +125,7 @@ class PrimaryConnection(ConnectionUser):
         self.failover_refused: Callable[[str], None] = lambda reason: None
         #: Restores the role that we had before REPLICAOF; None once another server has answered.
         self.undo_order: Callable[[], None] | None = None
-        #: Whose rules the commands of the stream follow.
+        #: The dialect of the primary's stream.
         self.dialect: Dialect = Dialect.OWN
         #: Whether clients may have changed the data of this replica.
         self.may_differ: Callable[[], bool] = lambda: False

@@ -16,11 +16,11 @@ A start takes the steps that its files need.  Files of the other package are mar
     up to 0.8   the terms of saved indexes            the index is built again                indexes.py*
     0.7 to 0.9  a second name of maxmemory            it is renamed                           settings.py
 
-From 0.10 on, a log names the release that writes it: in its base, or by a mark after the commands of another one
-(formats/aof.py).  Commands without a release are *older*, whoever wrote them.  If some of them belong to a module, the
-first start converts the log by a rewrite, and later starts need no step.  The mark alone keeps the two kinds apart, so
-that rewrite runs in the background and may fail.  Only old RENAMEs leave no sign in the files: their result becomes a
-new base at once.
+From 0.10 on, a log names the release that writes it: in its base, or by a mark after the commands of another writer
+(formats/aof.py).  A command is *older* if the log names no release for it; that includes the commands of Redis.  If a
+log has older commands of a module, the first start converts the log by a rewrite, and later starts need no step.  The
+mark separates older commands from new ones, so that rewrite can run in the background and may fail.  The RENAME of
+format 4 leaves no sign in the files, so the first start writes its result to a new base at once.
 
 When a command gets another meaning, log it in a form on which both meanings agree, since a replica may run the release
 before.  If there is none, add a step here that compares the mark, and a feature to format_record.py.
