@@ -102,8 +102,7 @@ class Greeting(NamedTuple):
     console_secret: str = ""
     #: The port for that console; 0 for any port.
     console_port: int = 0
-    #: Whether the process has handed out `db.worker_url`.  A running server of the previous release reads this field,
-    #: and guesses which clients are workers while it is False.
+    #: Always False.  Its presence shows that the process is recent enough; see REQUIRED_FIELDS.
     has_workers: bool = False
     #: Why the process is not served.  Only `decode` sets it.
     refusal: str = ""

@@ -178,7 +178,6 @@ class Database:
         Its clients may use the reserve beyond maxdisk and maxmemory.  Clients of the other URLs stop at the limit.
         """
         login, _, address = self.tcp_url.rpartition("@")
-        self._open_handle().name_workers()
         return f"{login}{WORKER_SUFFIX}@{address}"
 
     @property

@@ -115,11 +115,6 @@ class Handle:
             raise OpenError(self.membership.folder.path, cause)
         return port.url()
 
-    def name_workers(self) -> None:
-        """Tell the server that `db.worker_url` is in use, unless this process has done so.  Raises `OpenError`."""
-        if not self.membership.has_workers:
-            self._run(self.membership.name_workers)
-
     def _open_port(self) -> TcpPort:
         for _ in range(round(PORT_WAIT_S / PORT_RETRY_S)):
             if port := self._run(self.membership.open_port):

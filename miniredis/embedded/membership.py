@@ -103,8 +103,6 @@ class Membership:
         #: The keywords of a server that has stepped down, until the next one runs.
         self._inherited: Directives = {}
         self._was_served = False
-        #: Whether this process has handed out `db.worker_url`.
-        self.has_workers = False
 
     @property
     def sockets(self) -> Sockets | None:
@@ -205,10 +203,6 @@ class Membership:
         Returns None if another process has the port and has not given it to the server.
         """
         return self._change(self._open_port)
-
-    def name_workers(self) -> None:
-        """Tell this server and all later ones that `db.worker_url` is in use.  Raises `OpenError`."""
-        self._change(self._name_workers)
 
     def leave_at_exit(self) -> None:
         """Leave the folder at the exit of the process, in place of the last `leave`.
@@ -380,17 +374,6 @@ class Membership:
             raise OpenError(failure.path, failure.cause)
         return port
 
-    def _name_workers(self) -> None:
-        self._check_folder()
-        if self.state is State.CLOSED:
-            raise OpenError(self.folder.path, "it is closed")
-        if self.state is not State.LOST:
-            self.has_workers = True
-            self._reconnect()
-        if (failure := self.failure) is not None:
-            self.has_workers = False
-            raise OpenError(failure.path, failure.cause)
-
     def _check_folder(self) -> None:
         if self._users_lock.was_closed() or (self._tcp_port is not None and self._tcp_port.was_closed()):
             self._lose(OpenError(self.folder.path, "this process has closed its descriptors; open it again"))
@@ -480,7 +463,7 @@ class Membership:
             for claim in self._claims.unknown_to_server():
                 self._demand(greet(greeting._replace(directives=claim.keywords), self._launch())[0])
                 claim.connect(self._greeter.take())
-            greeting = greeting._replace(linger_s=self._linger_s, takes_news=True, has_workers=self.has_workers)
+            greeting = greeting._replace(linger_s=self._linger_s, takes_news=True)
             self._follow(*greet(greeting, self._launch(), self._tcp_port))
             # A new server does not know of the previous server's port until a greeting carries it.
             if (self._tcp_port is None or self.welcome.tcp_port) and not self._claims.unknown_to_server():
